@@ -10,11 +10,12 @@ use suture_go::GoBuild;
 
 use crate::error::BuildError;
 use crate::go::{self, Links};
+use crate::sandbox::{Sandbox, files};
 use crate::scratch::Scratch;
 
 /// When the artifact in the copy was made, if it is there.
 pub(crate) fn made_at(scratch: &Scratch, artifact: &Path) -> Option<SystemTime> {
-    scratch.tree().join(artifact).metadata().and_then(|metadata| metadata.modified()).ok()
+    scratch.work().join(artifact).metadata().and_then(|metadata| metadata.modified()).ok()
 }
 
 /// The content of the artifact, which the build must have made since `earlier`.
@@ -23,15 +24,15 @@ pub(crate) fn take(
     artifact: &Path,
     earlier: Option<SystemTime>,
 ) -> Result<Vec<u8>, BuildError> {
-    let path = scratch.tree().join(artifact);
+    let path = scratch.work().join(artifact);
     if !path.is_file() {
         let left_out = scratch.left_out().to_vec();
         return Err(BuildError::NoArtifact { artifact: artifact.to_owned(), left_out });
     }
     let content =
-        std::fs::read(&path).map_err(BuildError::doing(format!("reading {}", artifact.display())))?;
+        read(scratch, artifact).map_err(BuildError::doing(format!("reading {}", artifact.display())))?;
     check_runtime(artifact, &content)?;
-    let content = with_link_map(&scratch.links(), content)?;
+    let content = with_link_map(&scratch.links(), scratch.sandbox(), content)?;
     let build = (!is_jar(&content))
         .then(|| Build::parse(&content))
         .transpose()
@@ -47,25 +48,37 @@ pub(crate) fn take(
     }
 }
 
+fn read(scratch: &Scratch, artifact: &Path) -> std::io::Result<Vec<u8>> {
+    let work = scratch.work();
+    if scratch.sandbox().is_some() {
+        files::read(&work, artifact)
+    } else {
+        std::fs::read(work.join(artifact))
+    }
+}
+
 /// Completes a program of Go that one of `links` has made. Any other file stays as it is.
-pub(crate) fn with_link_map(links: &Links, content: Vec<u8>) -> Result<Vec<u8>, BuildError> {
+pub(crate) fn with_link_map(
+    links: &Links,
+    sandbox: Option<&Sandbox>,
+    content: Vec<u8>,
+) -> Result<Vec<u8>, BuildError> {
     if !go::is_go(&content) || check_runtime(Path::new(""), &content).is_err() {
         return Ok(content);
     }
     Ok(links
-        .complete(&content)
+        .complete(&content, sandbox)
         .map_err(BuildError::doing("making the link map of a Go program"))?
         .unwrap_or(content))
 }
 
 /// Go doesn't link a program again that is up to date, and then there would be no link map.
 pub(crate) fn remove_if_go(scratch: &Scratch, artifact: &Path) -> Result<(), BuildError> {
-    let path = scratch.tree().join(artifact);
-    let is_inside = || {
-        path.canonicalize()
-            .is_ok_and(|path| scratch.tree().canonicalize().is_ok_and(|tree| path.starts_with(tree)))
-    };
-    if is_inside() && std::fs::read(&path).is_ok_and(|content| go::is_go(&content)) {
+    let path = scratch.work().join(artifact);
+    let is_inside = |path: &Path| path.canonicalize().is_ok_and(|path| path.starts_with(scratch.work()));
+    if path.ancestors().take(2).all(is_inside)
+        && read(scratch, artifact).is_ok_and(|content| go::is_go(&content))
+    {
         std::fs::remove_file(&path).map_err(BuildError::doing("removing the program of an earlier build"))?;
     }
     Ok(())

@@ -1,17 +1,23 @@
 //! Running the user's build command.
 
-use std::collections::VecDeque;
-use std::env;
 use std::fs::File;
-use std::io::{BufRead as _, BufReader};
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, ExitStatus, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
 
 use crate::error::BuildError;
 use crate::interrupt::Watch;
 use crate::scratch::Scratch;
-use crate::{environment, wrappers};
 
+/// An untrusted build must not block the builder for ever.
+const SANDBOX_HOURS: u64 = 6;
+/// Only this much of the end of a log is read.
+const LOG_BYTES_MAX: u64 = 64 << 20;
 /// Lines of a failed command's output that are shown.
 const LAST_LINES: usize = 20;
 /// Characters shown of each end of a long line. Compiler calls would bury the error.
@@ -26,57 +32,64 @@ pub(crate) fn run(
     which: &'static str,
 ) -> Result<(), BuildError> {
     let failed = || BuildError::doing("running the build command");
-    let log = File::options().create(true).append(true).open(scratch.log()).map_err(failed())?;
-    let mut command = scratch.shell(script);
-    prepare(&mut command, scratch);
+    let log = scratch.open_log().map_err(failed())?;
+    let mut command = scratch.shell(script).map_err(failed())?;
+    let timeout = scratch.sandbox().map_or(Duration::MAX, |_| Duration::from_hours(SANDBOX_HOURS));
     let both = log.try_clone().map_err(failed())?;
     command.stdin(Stdio::null()).stdout(log).stderr(both);
-    let status = watch.run(&mut command, |mut child| child.wait()).map_err(failed())?;
+    let status = watch.run(&mut command, |child| wait(child, timeout)).map_err(failed())?;
     watch.check().map_err(failed())?;
-    if status.success() {
+    if status.is_some_and(|status| status.success()) {
         return Ok(());
     }
     let log = keep(scratch).map_err(failed())?;
     let last_lines = last_lines(&log).map_err(failed())?;
     Err(BuildError::CommandFailed {
         which,
-        status: status.to_string(),
+        status: status
+            .map_or_else(|| format!("a timeout after {SANDBOX_HOURS} hours"), |status| status.to_string()),
+        sees_listed_paths: scratch.sandbox().is_some(),
         last_lines,
         log,
         left_out: scratch.left_out().to_vec(),
     })
 }
 
-fn prepare(command: &mut Command, scratch: &Scratch) {
-    environment::apply(command, scratch.environment());
-    let mut path = vec![scratch.wrappers()];
-    path.extend(env::var_os("PATH").iter().flat_map(env::split_paths));
-    if let Ok(path) = env::join_paths(path) {
-        command.env("PATH", path);
-    }
-    command.env("RUSTC_WRAPPER", scratch.wrappers().join(wrappers::CARGO_WRAPPER));
-    // An external target directory may hold objects compiled with other flags.
-    command.env_remove("CARGO_TARGET_DIR");
-    command.env("TMPDIR", scratch.temporary());
+/// Waits for the leader of a process group. After `timeout` it kills the group and returns `None`.
+pub(crate) fn wait(mut child: Child, timeout: Duration) -> io::Result<Option<ExitStatus>> {
+    let group = Pid::from_raw(child.id().cast_signed());
+    let (send, ended) = mpsc::channel();
+    std::thread::scope(|scope| {
+        scope.spawn(move || send.send(child.wait()));
+        let status = ended.recv_timeout(timeout).ok();
+        if status.is_none() {
+            // It may have just ended by itself.
+            let _ = killpg(group, Signal::SIGKILL);
+        }
+        status.transpose()
+    })
 }
 
 /// Moves a log to where it outlives the scratch directory.
-fn keep(scratch: &Scratch) -> std::io::Result<PathBuf> {
+fn keep(scratch: &Scratch) -> io::Result<PathBuf> {
     let (mut kept, path) = scratch.persistent_file()?;
-    std::io::copy(&mut File::open(scratch.log())?, &mut kept)?;
+    kept.write_all(&tail(&scratch.log())?)?;
     Ok(path)
 }
 
-/// The last lines of a command's log.
-pub(crate) fn last_lines(log: &Path) -> std::io::Result<String> {
-    let mut last = VecDeque::new();
-    for line in BufReader::new(File::open(log)?).split(b'\n') {
-        if last.len() == LAST_LINES {
-            last.pop_front();
-        }
-        last.push_back(line?);
-    }
-    let lines: Vec<String> = last.iter().map(|line| shortened(&String::from_utf8_lossy(line))).collect();
+fn tail(log: &Path) -> io::Result<Vec<u8>> {
+    let (mut file, mut bytes) = (File::open(log)?, Vec::new());
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LOG_BYTES_MAX)))?;
+    file.take(LOG_BYTES_MAX).read_to_end(&mut bytes).map(|_| bytes)
+}
+
+/// The last lines of a command's log, without control characters.
+pub(crate) fn last_lines(log: &Path) -> io::Result<String> {
+    let clean = |line| suture_text::page::clean(&shortened(line).replace('\t', "    "));
+    let bytes = tail(log)?;
+    let text = String::from_utf8_lossy(&bytes);
+    let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(clean).collect();
+    lines.reverse();
     Ok(lines.join("\n"))
 }
 

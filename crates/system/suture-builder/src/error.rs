@@ -51,6 +51,12 @@ pub enum BuildError {
         /// Its name.
         name: String,
     },
+    /// An untrusted build can't be isolated on this machine.
+    #[error("this build needs the sandbox of bubblewrap, which can't be started: {why}")]
+    NoSandbox {
+        /// The cause.
+        why: String,
+    },
     /// The fix can't be applied.
     #[error("the patch does not apply to the source tree:\n{said}")]
     PatchDoesNotApply {
@@ -76,6 +82,8 @@ pub enum BuildError {
         last_lines: String,
         /// A file with its full output, which is kept.
         log: PathBuf,
+        /// Whether it ran in a sandbox to which the user can add paths.
+        sees_listed_paths: bool,
         /// Directories of the source tree that were not copied.
         left_out: Vec<PathBuf>,
     },
@@ -163,12 +171,20 @@ impl BuildError {
                 "name it relative to the source tree, such as src/server, without `..`".to_owned()
             }
             Self::UnsupportedRuntime { .. } => Runtime::HELP.to_owned(),
-            Self::NoPlace { .. } => "name an absolute path, without `..`".to_owned(),
+            Self::NoPlace { .. } => "name an absolute path, without `..` and outside the system's directories".to_owned(),
+            Self::NoSandbox { .. } => {
+                "install the package bubblewrap, 0.7 or later; an ordinary user also needs user namespaces".to_owned()
+            }
             Self::ForeignVariable { .. } => "make the build again without it".to_owned(),
             Self::PatchDoesNotApply { .. } => {
                 "give a unified diff (`git diff`, `diff -u`) against exactly this source tree".to_owned()
             }
             Self::Failed { .. } => "see that the programs are installed and that there is room".to_owned(),
+            Self::CommandFailed { log, left_out, sees_listed_paths: true, .. } => format!(
+                "its whole output is in `{}`{}; its sandbox has no network, and SUTURE_SANDBOX_PATHS shows it more directories",
+                log.display(),
+                without(left_out)
+            ),
             Self::CommandFailed { log, left_out, .. } => {
                 format!("its whole output is in `{}`{}", log.display(), without(left_out))
             }

@@ -1,6 +1,6 @@
 //! Gives builds of Go their link maps. A wrapper of `go` keeps what each link was made from, and changes no result.
 
-mod flags;
+pub(crate) mod flags;
 pub(crate) mod modules;
 pub(crate) mod recipe;
 mod requirements;
@@ -14,7 +14,11 @@ use suture_elf::runtime::Runtime;
 use suture_elf::{Build, twin};
 use suture_go::link_map::{self, Package};
 
+use crate::sandbox::Sandbox;
 use crate::wrappers::{self, quoted};
+
+/// The limit for all packages of one link.
+const ARCHIVE_BYTES_MAX: usize = 8 << 30;
 
 /// Runs a tool for `go -toolexec`. After a link it keeps the program, the list of packages, and a link with symbols.
 const TOOL: &str = r#"case ${1##*/}:$2 in
@@ -86,13 +90,12 @@ exec {real} "$@"
         ))
     }
 
-    /// Puts the wrapper among those of the compilers, if `PATH` has Go.
-    pub(crate) fn wrap(&self, directory: &Path) -> io::Result<()> {
-        let Some(real) = wrappers::find("go") else { return Ok(()) };
+    /// Puts the wrapper among those of the compilers.
+    pub(crate) fn wrap(&self, directory: &Path, real: &Path) -> io::Result<()> {
         // The other wrappers would change its C code, which must be that of the running program.
         let own = quoted(directory);
         let unwrap = format!("case $PATH in *{own}:*) PATH=${{PATH%%{own}:*}}${{PATH#*{own}:}} ;; esac\n");
-        wrappers::script(&directory.join("go"), &(unwrap + &self.begin(&real)?))
+        wrappers::script(&directory.join("go"), &(unwrap + &self.begin(real)?))
     }
 
     pub(crate) fn forget(&self) -> io::Result<()> {
@@ -100,22 +103,31 @@ exec {real} "$@"
     }
 
     /// The program `content` with its symbols and its link map. `None` if no kept link has made it.
-    pub(crate) fn complete(&self, content: &[u8]) -> io::Result<Option<Vec<u8>>> {
+    pub(crate) fn complete(&self, content: &[u8], sandbox: Option<&Sandbox>) -> io::Result<Option<Vec<u8>>> {
+        let read =
+            |path: &Path| sandbox.map_or_else(|| fs::read(self.outside(path)), |sandbox| sandbox.read(path));
         let made = Build::parse(content).map_err(io::Error::other)?;
         for link in fs::read_dir(self.outside(&self.directory).join("links")).into_iter().flatten() {
-            let link = link?.path();
-            let Ok(program) = fs::read(link.join("program")) else { continue };
+            let link = self.directory.join("links").join(link?.file_name());
+            let Ok(program) = read(&link.join("program")) else { continue };
             if !Build::parse(&program).is_ok_and(|program| twin::differences(&made, &program).is_empty()) {
                 continue;
             }
-            let list = fs::read_to_string(link.join("packages"))?;
+            let list = String::from_utf8(read(&link.join("packages"))?).map_err(io::Error::other)?;
             let files = list.lines().filter_map(|line| line.strip_prefix("packagefile ")?.split_once('='));
-            let read = |(path, file)| Ok((path, fs::read(self.outside(Path::new(file)))?));
-            let archives = files.map(read).collect::<io::Result<Vec<_>>>()?;
+            let (mut archives, mut total) = (Vec::new(), 0);
+            for (path, file) in files {
+                let archive = read(Path::new(file))?;
+                total += archive.len();
+                if total > ARCHIVE_BYTES_MAX {
+                    return Err(io::ErrorKind::FileTooLarge.into());
+                }
+                archives.push((path, archive));
+            }
             let packages: Vec<_> = archives.iter().map(|(path, archive)| Package { path, archive }).collect();
             // The command `go` writes the final id into the program after the link.
             let program = twin::with_build_id_of(&made, &program).unwrap_or(program);
-            return link_map::add(&program, fs::read(link.join("whole")).ok().as_deref(), &packages)
+            return link_map::add(&program, read(&link.join("whole")).ok().as_deref(), &packages)
                 .map(Some)
                 .map_err(io::Error::other);
         }

@@ -16,6 +16,8 @@
 //!
 //! The flags that the comparison needs come from wrappers of the compilers, found first in `PATH`:
 //! that reaches make, cmake, meson, autotools and cargo alike, whatever they do with `CFLAGS`.
+//!
+//! Only the user's own tree, command and patch are built with the user's rights. All other builds run in a sandbox.
 #![forbid(unsafe_code)]
 
 mod artifact;
@@ -29,12 +31,14 @@ mod environment;
 mod error;
 mod go;
 mod interrupt;
+mod isolated;
 mod package;
 mod package_file;
 mod patch;
 mod provenance;
 mod revision;
 mod running;
+mod sandbox;
 mod scratch;
 pub mod series;
 mod tree;
@@ -54,6 +58,7 @@ pub use package::{
 };
 pub use package_file::PackageFile;
 pub use provenance::{Provenance, Record, Shipped, Tool};
+pub use sandbox::require_sandbox;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -61,6 +66,7 @@ use std::path::{Path, PathBuf};
 use crate_hashes::Pass;
 use go::modules::Copies;
 use interrupt::Watch;
+use isolated::Isolated;
 use scratch::Scratch;
 use wrappers::FlagMode;
 
@@ -151,11 +157,32 @@ pub struct Builds {
     /// The fix that the copy has now.
     applied: Option<Vec<u8>>,
     modules: Copies,
+    isolated: Option<Isolated>,
 }
 
 impl Builds {
     /// Builds without a fix. One that doesn't apply, as `fix` may not, is refused before that.
+    ///
+    /// The builds run in the sandbox if they repeat a record, or if the fix is one of [`update_crates`].
     pub fn start(order: Order<'_>, fix: &[u8], on_stage: &mut dyn FnMut(Stage)) -> Result<Self, BuildError> {
+        Self::begin(order, fix, order.is_foreign() || !crate_versions::split(fix).1.is_empty(), on_stage)
+    }
+
+    /// The same for a fix that was fetched. The builds always run in the sandbox.
+    pub fn start_sandboxed(
+        order: Order<'_>,
+        fix: &[u8],
+        on_stage: &mut dyn FnMut(Stage),
+    ) -> Result<Self, BuildError> {
+        Self::begin(order, fix, true, on_stage)
+    }
+
+    fn begin(
+        order: Order<'_>,
+        fix: &[u8],
+        is_sandboxed: bool,
+        on_stage: &mut dyn FnMut(Stage),
+    ) -> Result<Self, BuildError> {
         let watch = Watch::begin().map_err(BuildError::doing("watching for signals"))?;
         let artifact = checked_artifact(order.artifact)?;
         order.running.map_or(Ok(()), |running| artifact::check_runtime(&artifact, running))?;
@@ -166,25 +193,43 @@ impl Builds {
         let directory = order.directory.map_or_else(|| Ok(source.clone()), build_path::checked)?;
         let environment = order.environment.map_or_else(environment::of_process, Clone::clone);
         environment::check(&environment)?;
+        if is_sandboxed {
+            require_sandbox()?;
+        }
 
-        let (scratch, mut old, provenance) = watch.staged(on_stage, |on_stage| {
+        let (scratch, isolated, mut old, provenance) = watch.staged(on_stage, |on_stage| {
             on_stage(Stage::Copying);
-            let scratch =
-                Scratch::new(&watch, &source, directory, environment, FlagMode::recorded(order.flags))?;
-            artifact::remove_if_go(&scratch, &artifact)?;
-            let earlier = artifact::made_at(&scratch, &artifact);
+            if order.flags.is_some() {
+                crate_versions::check_shown(&watch, &source, fix)?;
+            }
+            let (fix, _) = crate_versions::split(fix);
+            let mut scratch = Scratch::new(
+                &watch,
+                &source,
+                directory,
+                environment,
+                FlagMode::recorded(order.flags),
+                is_sandboxed,
+            )?;
             let mut modules = Copies::default();
             modules.add(&watch, &scratch.tree(), fix)?;
-            if !modules.is_empty() && !scratch.has_namespace() {
+            if !modules.is_empty() && !scratch.has_namespace() && !is_sandboxed {
                 return Err(GoError::NoNamespace.into());
             }
-            patch::check(&watch, &scratch.tree(), &scratch.temporary(), fix)?;
+            patch::check(&watch, &scratch.tree(), &scratch.path("patch"), fix)?;
             modules.remove()?;
+            let order = Order { source: &source, ..order };
+            let mut isolated = is_sandboxed.then(|| Isolated::new(&watch, &scratch, &order)).transpose()?;
+            if let Some(isolated) = &mut isolated {
+                isolated.prepare(&watch, &mut scratch, &[])?;
+            }
+            artifact::remove_if_go(&scratch, &artifact)?;
+            let earlier = artifact::made_at(&scratch, &artifact);
             let provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact);
             on_stage(Stage::BuildingOld);
             command::run(&watch, &scratch, order.run, "without the fix")?;
             let old = artifact::take(&scratch, &artifact, earlier)?;
-            Ok((scratch, old, provenance))
+            Ok((scratch, isolated, old, provenance))
         })?;
         if let Some(twin) = order.running.and_then(|running| running::as_twin(&old, running)) {
             old = twin;
@@ -194,23 +239,28 @@ impl Builds {
             return Err(BuildError::NotTheRunningBuild { artifact, why, go_command });
         }
         let (run, modules) = (order.run.to_owned(), Copies::default());
-        Ok(Self { scratch, watch, run, artifact, old, provenance, applied: None, modules })
+        Ok(Self { scratch, watch, run, artifact, old, provenance, applied: None, modules, isolated })
     }
 
     /// Takes the last fix out, and builds with this one.
     pub fn with(&mut self, fix: &[u8], on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
-        let Self { scratch, watch, run, artifact, old, provenance, applied, modules } = self;
+        let Self { scratch, watch, run, artifact, old, provenance, applied, modules, isolated } = self;
         let new = watch.staged(on_stage, |on_stage| {
             on_stage(Stage::BuildingNew);
+            let (fix, _) = crate_versions::split(fix);
             applied
                 .take()
-                .map_or(Ok(()), |last| patch::undo(watch, &scratch.tree(), &scratch.temporary(), &last))?;
+                .map_or(Ok(()), |last| patch::undo(watch, &scratch.tree(), &scratch.path("patch"), &last))?;
             modules.add(watch, &scratch.tree(), fix)?;
-            patch::apply(watch, &scratch.tree(), &scratch.temporary(), fix)?;
+            patch::apply(watch, &scratch.tree(), &scratch.path("patch"), fix)?;
             *applied = Some(fix.to_vec());
             scratch.wrap(scratch.flag_mode().with_fix(fix), Pass::New)?;
+            let script = match isolated {
+                Some(isolated) => isolated.prepare(watch, scratch, modules.mounts()).map(|()| run.clone())?,
+                None => modules.around(run),
+            };
             artifact::remove_if_go(scratch, artifact)?;
-            command::run(watch, scratch, &modules.around(run), "with the fix")?;
+            command::run(watch, scratch, &script, "with the fix")?;
             artifact::take(scratch, artifact, None)
         })?;
         if *old == new {

@@ -27,6 +27,7 @@ use std::time::Duration;
 
 use sha2::{Digest as _, Sha256};
 
+use crate::crate_hashes::Pass;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::package_file::PackageFile;
@@ -166,6 +167,7 @@ impl<'a> Job<'a> {
         if !nix::unistd::geteuid().is_root() {
             return Err(PackageError::NotRoot.into());
         }
+        crate::require_sandbox()?;
         // Tools that run in other directories are given this path.
         let cache = std::path::absolute(order.cache)
             .map_err(|error| BuildError::input("cache", order.cache, error))?;
@@ -183,7 +185,7 @@ impl<'a> Job<'a> {
         if !built.exists() {
             on_stage(Stage::BuildingTwin);
             distribution.unpack(watch, root, package)?;
-            built.fill(|into| distribution.build(watch, root, "without the fix", order.timeout, into))?;
+            built.fill(|into| distribution.build(watch, root, Pass::Old, order.timeout, into))?;
         }
         let made = built.read(&package.name, &order.program.file)?;
         proof::proven(order.program, &made, order.accepted, package, distribution.substitutes(root))
@@ -208,7 +210,7 @@ impl<'a> Job<'a> {
                 Change::Patch(patch) => patch::apply(watch, &tree, &root.temporary(), patch)?,
                 Change::Version(other) => distribution.replace(watch, root, &tree, other)?,
             }
-            fixed.fill(|into| distribution.build(watch, root, "with the fix", order.timeout, into))?;
+            fixed.fill(|into| distribution.build(watch, root, Pass::New, order.timeout, into))?;
         }
         let file = &order.program.file;
         let new = fixed.read(&package.name, file)?;

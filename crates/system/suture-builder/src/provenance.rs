@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use suture_bundle::dossier::Origin;
 
-use crate::environment::{self, Environment};
+use crate::environment;
 use crate::package_file::PackageFile;
 use crate::scratch::Scratch;
 
@@ -90,7 +90,7 @@ impl Provenance {
             artifact: artifact.display().to_string(),
             flags: scratch.flag_mode().flags(),
             environment: scratch.environment().clone(),
-            tools: TOOLS.iter().filter_map(|name| tool(name, scratch.environment())).collect(),
+            tools: TOOLS.iter().filter_map(|name| tool(name, scratch)).collect(),
             package: None,
         }
     }
@@ -175,10 +175,17 @@ fn sha256(bytes: &[u8]) -> String {
     hex::encode(Sha256::digest(bytes))
 }
 
-fn tool(name: &str, environment: &Environment) -> Option<Tool> {
-    let mut command = Command::new(name);
-    environment::apply(&mut command, environment);
-    let output = command.arg("--version").output().ok()?;
+fn tool(name: &str, scratch: &Scratch) -> Option<Tool> {
+    // Recorded variables can choose the program. The wrappers come first in `PATH`, and are skipped.
+    let output = if let Some(sandbox) = scratch.sandbox() {
+        let script =
+            format!("PATH=${{PATH#*:}} timeout -s KILL 60 {name} --version 2> /dev/null | head -c 4096");
+        sandbox.shell(&script).ok()?.output().ok()?
+    } else {
+        let mut command = Command::new(name);
+        environment::apply(&mut command, scratch.environment());
+        command.arg("--version").output().ok()?
+    };
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let version = text.lines().next().filter(|_| output.status.success())?.to_owned();
     Some(Tool { name: name.to_owned(), version })

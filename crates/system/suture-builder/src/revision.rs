@@ -1,6 +1,6 @@
 //! Which revision of its repository a source tree is, as far as git knows.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// Returns `git:` and the hash of `HEAD`, plus `-dirty` if tracked files of the tree are modified.
@@ -15,6 +15,14 @@ pub(crate) fn of(source: &Path) -> String {
     let changes = git(source, &["status", "--porcelain", "--untracked-files=no", "--", "."]);
     let dirty = if changes.is_some_and(|changes| changes.trim().is_empty()) { "" } else { "-dirty" };
     format!("git:{}{dirty}", commit.trim())
+}
+
+/// The top and the files of the repository, if it tracks the tree as one of its subdirectories.
+pub(crate) fn enclosing(source: &Path) -> Option<(PathBuf, Vec<PathBuf>)> {
+    let top = source.ancestors().find(|above| above.join(".git").exists()).filter(|top| *top != source)?;
+    git(source, &["ls-files", "--error-unmatch", "--", "."])?;
+    let files = git(top, &["ls-files", "-z", "--recurse-submodules"])?;
+    Some((top.to_owned(), files.split_terminator('\0').map(PathBuf::from).collect()))
 }
 
 /// Runs git and returns its output on success.

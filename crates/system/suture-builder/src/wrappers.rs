@@ -68,20 +68,25 @@ impl FlagMode {
 
 /// Name of the wrapper for cargo's `RUSTC_WRAPPER`.
 pub(crate) const CARGO_WRAPPER: &str = "rustc-for-cargo";
+/// The directory beside it in which that wrapper writes.
+pub(crate) const NOTES: &str = "crates";
 
 /// Base names of C and C++ compilers. They may have a target prefix and a version suffix.
 const COMPILERS: [&str; 8] = ["cc", "c++", "gcc", "g++", "clang", "clang++", "c99", "c11"];
 
 /// Writes a wrapper for each compiler in `PATH` into `directory`, or writes them anew.
-pub(crate) fn write(directory: &Path, flag_mode: FlagMode, pass: Pass) -> io::Result<()> {
+pub(crate) fn write(directory: &Path, flag_mode: FlagMode, pass: Pass, is_sandboxed: bool) -> io::Result<()> {
     for (name, real) in compilers(directory) {
         script(&directory.join(name), &compiler(&real, flag_mode))?;
     }
     if let Some(rustc) = find("rustc") {
         script(&directory.join("rustc"), &rust_compiler(&quoted(&rustc), flag_mode))?;
     }
-    let chained = std::env::var_os("RUSTC_WRAPPER").map(|wrapper| quoted(Path::new(&wrapper)));
-    let hashes = crate_hashes::lines(&quoted(&directory.join("crates")), pass);
+    // The user's compiler cache stays outside a sandbox.
+    let chained = std::env::var_os("RUSTC_WRAPPER")
+        .filter(|_| !is_sandboxed)
+        .map(|wrapper| quoted(Path::new(&wrapper)));
+    let hashes = crate_hashes::lines(&quoted(&directory.join(NOTES)), pass);
     script(
         &directory.join(CARGO_WRAPPER),
         &(hashes + &rust_compiler(&chained.unwrap_or_default(), flag_mode)),
@@ -192,7 +197,7 @@ pub(crate) fn quoted(path: &Path) -> String {
 }
 
 /// Lists the first compiler of each name in `PATH`, skipping the wrappers in `own`.
-fn compilers(own: &Path) -> Vec<(String, PathBuf)> {
+pub(crate) fn compilers(own: &Path) -> Vec<(String, PathBuf)> {
     let mut found: Vec<(String, PathBuf)> = Vec::new();
     for directory in search_path().into_iter().filter(|directory| directory != own) {
         let Ok(entries) = fs::read_dir(&directory) else { continue };
@@ -231,7 +236,7 @@ pub(crate) fn find(name: &str) -> Option<PathBuf> {
     search_path().into_iter().map(|directory| directory.join(name)).find(|path| path.is_file())
 }
 
-fn search_path() -> Vec<PathBuf> {
+pub(crate) fn search_path() -> Vec<PathBuf> {
     std::env::var_os("PATH").map(|path| std::env::split_paths(&path).collect()).unwrap_or_default()
 }
 

@@ -145,6 +145,7 @@ pub fn failure(error: &BuildError) -> Failure {
     let failure = match error {
         BuildError::Failed { .. } | BuildError::CommandFailed { .. } => Failure::unexpected(what),
         BuildError::Package(error) if error.is_unexpected() => Failure::unexpected(what),
+        BuildError::NoSandbox { .. } => Failure::unexpected(what).with_code("no-sandbox"),
         BuildError::Interrupted { .. } => Failure::unexpected(what).with_code(INTERRUPTED),
         BuildError::UnsupportedRuntime { .. } => Failure::not_live_patchable(what).with_code(Runtime::CODE),
         _ => Failure::usage(what),

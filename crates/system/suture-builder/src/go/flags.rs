@@ -27,7 +27,7 @@ const C_COMPILER: [&str; 17] = [
 ];
 
 /// Whether a flag of `go build`, or a variable, may have this value.
-pub(super) fn is_allowed(name: &str, value: &str) -> bool {
+pub(crate) fn is_allowed(name: &str, value: &str) -> bool {
     let is_trimpath = |option: &str, _: &str| option == "trimpath";
     match name {
         // The record has escapes that are not decoded here.

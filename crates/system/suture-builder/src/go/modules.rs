@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use suture_os::command::{Leftovers, Run};
@@ -34,7 +33,7 @@ pub(super) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> 
     let name = format!("{module}@{version}");
     let failed =
         |said: &dyn std::fmt::Display| GoError::NoModule { name: name.clone(), said: said.to_string() };
-    let mut go = Command::new("go");
+    let mut go = crate::isolated::downloader("go");
     go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off")]);
     if module == STANDARD {
         go.env("GOTOOLCHAIN", version).args(["env", "-json", "GOROOT", "GOVERSION"]);
@@ -89,6 +88,11 @@ impl Copies {
             }
         }
         Ok(())
+    }
+
+    /// Each copy, with the original that it hides.
+    pub(crate) fn mounts(&self) -> &[(PathBuf, PathBuf)] {
+        &self.0
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -22,6 +22,8 @@ const VARIABLES: [&str; 9] = [
     "GOOS",
 ];
 const FLAGS: [&str; 6] = ["-asmflags", "-buildmode", "-gcflags", "-ldflags", "-tags", "-trimpath"];
+/// The first line of a written `go.mod`.
+const MODULE: &str = "module twin\n";
 
 /// How a Go program was built.
 #[derive(Debug, Clone, Copy)]
@@ -91,6 +93,26 @@ impl<'d> Recipe<'d> {
         }
     }
 
+    /// The command that downloads the modules of the program. It compiles nothing.
+    pub(crate) fn download(&self, has_own_tree: bool) -> String {
+        let [cgo, tags] = ["CGO_ENABLED", "-tags"].map(|name| {
+            self.info.setting(name).filter(|value| super::flags::is_allowed(name, value)).unwrap_or_default()
+        });
+        let (work, mode) = if has_own_tree { ("", "") } else { ("GOWORK=off", "-mod=mod") };
+        let package = plain_or_quoted(self.info.package().unwrap_or_default());
+        format!("{work} CGO_ENABLED={cgo} go list -deps -buildvcs=false {mode} -tags={tags} {package}")
+    }
+
+    /// Whether the command may compile C.
+    pub(crate) fn has_cgo(&self) -> bool {
+        self.info.settings().filter(|(name, _)| *name == "CGO_ENABLED").map(|(_, value)| value).ne(["0"])
+    }
+
+    /// Whether [`Self::write_tree`] has made this tree.
+    pub(crate) fn has_written(tree: &Path) -> bool {
+        fs::read(tree.join("go.mod")).is_ok_and(|text| text.starts_with(MODULE.as_bytes()))
+    }
+
     /// Writes a module that requires each module of the program, in its version and with its digest.
     pub fn write_tree(&self, directory: &Path) -> Result<(), BuildError> {
         let (mut requirements, mut sums) = (self.language(), String::new());
@@ -107,7 +129,7 @@ impl<'d> Recipe<'d> {
             }
             let _ = writeln!(sums, "{} {} {}", used.path, used.version, used.sum);
         }
-        fs::write(directory.join("go.mod"), format!("module twin\n{requirements}"))
+        fs::write(directory.join("go.mod"), format!("{MODULE}{requirements}"))
             .and_then(|()| fs::write(directory.join("go.sum"), sums))
             .map_err(BuildError::doing("writing the module of the running program"))
     }

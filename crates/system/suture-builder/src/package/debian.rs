@@ -27,8 +27,10 @@ use sha2::{Digest as _, Sha256};
 use super::distribution::{Distribution, Origins, Package};
 use super::root::Root;
 use super::tool;
+use crate::crate_hashes::Pass;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
+use crate::sandbox::files;
 use crate::series::Series;
 use crate::{artifact, go, tree, wrappers};
 pub(super) use apt::candidate;
@@ -49,6 +51,10 @@ const BUILD_DIRECTORY: &str = "/build/reproducible-path";
 /// The copy of the `.buildinfo` file in a root that was made from one.
 const RECORD: &str = "buildinfo";
 const CHANGELOG: &str = "debian/changelog";
+/// The packages that a build makes are untrusted, so the sandbox unpacks them.
+const UNPACK: &str = r#"cd .. && for file in *_*.deb; do
+  [ ! -e "$file" ] || dpkg-deb -x "./$file" "/suture/work/packages/${file%%_*}" || exit
+done"#;
 
 impl Distribution for Debian {
     fn owner(&self, file: &Path, at: Option<SystemTime>) -> Result<Package, BuildError> {
@@ -153,6 +159,11 @@ impl Distribution for Debian {
             let _ = tree::remove(root.directory());
             return Err(error);
         }
+        // An earlier version has made roots without it.
+        if root.inside("usr/bin/fakeroot").symlink_metadata().is_err() {
+            apt::update(watch, &root, origins)?;
+            apt::finish(watch, &root)?;
+        }
         let directory = format!("{}-{}", package.source, upstream(&package.version));
         let known = recorded(&root)
             .and_then(|record| record.build_path)
@@ -167,7 +178,8 @@ impl Distribution for Debian {
     }
 
     fn unpack(&self, watch: &Watch, root: &Root, package: &Package) -> Result<PathBuf, BuildError> {
-        let tree = root.inside(&root.build_path);
+        tree::remove(&root.own("work")).map_err(BuildError::doing("removing an earlier build"))?;
+        let tree = root.work().join(root.build_path.file_name().unwrap_or_default());
         source::unpack(watch, root, package, &tree)?;
         if let Some(entry) = recorded(root).and_then(|record| record.rebuild_entry) {
             fs::read(tree.join(CHANGELOG))
@@ -210,7 +222,7 @@ impl Distribution for Debian {
         &self,
         watch: &Watch,
         root: &Root,
-        which: &'static str,
+        pass: Pass,
         timeout: Duration,
         into: &Path,
     ) -> Result<(), BuildError> {
@@ -219,40 +231,34 @@ impl Distribution for Debian {
         let variables: Vec<String> =
             variables.iter().map(|(name, value)| format!("{name}='{value}'")).collect();
         let script = format!(
-            "cd {} && rm -f ../*.deb || exit\n{}\
+            "cd {} || exit\n{}\
              export DEB_BUILD_OPTIONS='nocheck nostrip noautodbgsym parallel={processors}' DEB_BUILD_PROFILES='nocheck noudeb'\n\
              export DPKG_DEB_COMPRESSOR_TYPE=none {}\n\
-             exec {}",
+             {} && {UNPACK}",
             wrappers::quoted(&root.build_path),
             toolchain::USE_CACHE,
             variables.join(" "),
             self.command(),
         );
         let links = toolchain::wrap_go(root).map_err(BuildError::doing("wrapping the compilers"))?;
-        root.run(watch, &script, which, timeout)?;
+        let sandbox =
+            toolchain::sandbox(watch, root, pass).map_err(BuildError::doing("preparing the sandbox"))?;
+        let which = if pass == Pass::Old { "without the fix" } else { "with the fix" };
+        root.run(watch, &sandbox, &script, which, timeout)?;
         let failed = || BuildError::doing("keeping the results of the build");
-        let tree = root.inside(&root.build_path);
-        for entry in fs::read_dir(tree.parent().unwrap_or(&tree)).map_err(failed())?.flatten() {
-            let file = entry.file_name().to_string_lossy().into_owned();
-            if let Some((package, _)) = file.strip_suffix(".deb").and_then(|file| file.split_once('_')) {
-                tool::run(
-                    watch,
-                    Command::new("dpkg-deb").arg("-x").arg(entry.path()).arg(into.join(package)),
-                )?;
-                fs::remove_file(entry.path()).map_err(failed())?;
-            }
-        }
+        files::copy_regular(watch, &root.own("work/packages"), into).map_err(failed())?;
         // Packages that Go has linked may lie in the tree.
         if let Some(links) = links {
             for path in tree::files(watch, into).map_err(failed())?.into_iter().map(|path| into.join(path)) {
                 let content = fs::read(&path).map_err(failed())?;
                 if go::is_go(&content) {
-                    fs::write(&path, artifact::with_link_map(&links, content)?).map_err(failed())?;
+                    fs::write(&path, artifact::with_link_map(&links, Some(&sandbox), content)?)
+                        .map_err(failed())?;
                 }
             }
             links.forget().map_err(failed())?;
         }
-        tree::remove(&tree).map_err(failed())
+        tree::remove(&root.own("work")).map_err(failed())
     }
 }
 

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use super::root::Root;
+use crate::crate_hashes::Pass;
 use crate::error::BuildError;
 use crate::interrupt::Watch;
 use crate::series::Series;
@@ -118,7 +119,7 @@ pub(super) trait Distribution {
         &self,
         watch: &Watch,
         root: &Root,
-        which: &'static str,
+        pass: Pass,
         timeout: Duration,
         into: &Path,
     ) -> Result<(), BuildError>;

@@ -1,33 +1,16 @@
-//! Build roots: directories with a system of their own. A build installs and writes only there.
+//! Build roots: directories with a system of their own. A build sees one read-only, in the sandbox.
 
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::mpsc;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
-
-use crate::command::last_lines;
+use crate::command::{last_lines, wait};
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
+use crate::sandbox::{self, Mount, Sandbox, files};
 use crate::{tree, wrappers};
-
-/// Configure scripts try sockets on the loopback interface, and build other code if that fails. A
-/// build root has no `ip`, so this is `ioctl(SIOCSIFFLAGS, IFF_UP)` of netdevice(7).
-const LOOPBACK_UP: &str =
-    r#"perl -e 'socket S, 2, 2, 0 and ioctl S, 0x8914, $r = pack "a16 s x22", "lo", 1'"#;
-
-/// Runs `$1` with only the capabilities that `fakeroot` imitates. Distributions build without
-/// privileges, so rules can contain mistakes that harm a machine: those of postfix 3.7 set the clock.
-const UNPRIVILEGED: &str = r#"exec setpriv --no-new-privs --inh-caps=-all \
-  --bounding-set=-all,+chown,+dac_override,+fowner,+fsetid,+setuid,+setgid,+setfcap /bin/sh -c "$1""#;
-
-/// Enters the root `$0`. User 0 could change kernel settings in `/proc` without any capability.
-const ENTER: &str = r#"mount -o remount,bind,ro "$0/proc" && exec chroot "$0" "$@""#;
 
 /// A build root. Other commands that want it wait until this is dropped.
 #[derive(Debug)]
@@ -129,11 +112,41 @@ impl Root {
         Ok(())
     }
 
-    /// Runs `script` inside, without a network, privileges or this process's environment. Its
-    /// output goes to a file beside the root.
+    /// The directory above the source tree, in which a build writes. It is removed after each build.
+    pub(super) fn work(&self) -> PathBuf {
+        self.own("work/build")
+    }
+
+    /// Adds the user of the sandbox, since some builds look it up.
+    pub(super) fn admit_build_user(&self) -> io::Result<()> {
+        let Some(id) = sandbox::build_user() else { return Ok(()) };
+        for (file, line) in [
+            ("etc/passwd", format!("buildd:x:{id}:{id}::/nonexistent:/bin/sh\n")),
+            ("etc/group", format!("buildd:x:{id}:\n")),
+        ] {
+            let text = std::fs::read_to_string(self.inside(file))?;
+            if !text.contains(&line) {
+                std::fs::write(self.inside(file), text + &line)?;
+            }
+        }
+        files::hand_over(&self.inside("etc/hosts"))?;
+        [self.own(""), self.own("linkers")].iter().try_for_each(|path| files::directory(path, 0o755))
+    }
+
+    /// A sandbox with this system. The settings of apt may hold the logins of archives.
+    pub(super) fn sandbox(&self) -> Sandbox {
+        let mut sandbox = Sandbox::of_root(&self.directory);
+        sandbox.mount("/etc/apt", Mount::Empty);
+        sandbox.set("LC_ALL", "C.UTF-8");
+        sandbox.set("HOME", "/nonexistent");
+        sandbox
+    }
+
+    /// Runs `script` in a sandbox. Its output goes to a file beside the root.
     pub(super) fn run(
         &self,
         watch: &Watch,
+        sandbox: &Sandbox,
         script: &str,
         which: &'static str,
         timeout: Duration,
@@ -142,8 +155,9 @@ impl Root {
         let log_path = PathBuf::from(format!("{}.log", self.directory.display()));
         let log = File::create(&log_path).map_err(failed())?;
         let both = log.try_clone().map_err(failed())?;
-        let mut command = self.command(script);
-        command.stdin(Stdio::null()).stdout(log).stderr(both);
+        files::hand_over(&log_path).map_err(failed())?;
+        let mut command = sandbox.shell(script).map_err(failed())?;
+        command.stdout(log).stderr(both);
         let status = watch.run(&mut command, |child| wait(child, timeout)).map_err(failed())?;
         watch.check().map_err(failed())?;
         let Some(status) = status else {
@@ -154,43 +168,19 @@ impl Root {
         }
         let last_lines = last_lines(&log_path).map_err(failed())?;
         let status = status.to_string();
-        Err(BuildError::CommandFailed { which, status, last_lines, log: log_path, left_out: Vec::new() })
+        Err(BuildError::CommandFailed {
+            which,
+            status,
+            last_lines,
+            log: log_path,
+            sees_listed_paths: false,
+            left_out: Vec::new(),
+        })
     }
 
     /// The output of a command inside.
     pub(super) fn ask(&self, script: &str) -> Option<String> {
-        let output = self.command(script).stdin(Stdio::null()).output().ok()?;
+        let output = self.sandbox().shell(script).ok()?.output().ok()?;
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
     }
-
-    fn command(&self, script: &str) -> Command {
-        let mut command = Command::new("unshare");
-        let proc = format!("--mount-proc={}", self.inside("proc").display());
-        command.args(["--mount", "--net", "--ipc", "--pid", "--fork", "--kill-child", &proc]);
-        command.args(["/bin/sh", "-c", ENTER]).arg(&self.directory);
-        command
-            .args(["/bin/sh", "-c", &format!("{LOOPBACK_UP}\n{UNPRIVILEGED}"), "sh", script])
-            .env_clear()
-            .envs([
-                ("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"),
-                ("LC_ALL", "C.UTF-8"),
-                ("HOME", "/nonexistent"),
-            ]);
-        command
-    }
-}
-
-/// Waits for the leader of a process group. After `timeout` it kills the group and returns `None`.
-fn wait(mut child: Child, timeout: Duration) -> io::Result<Option<ExitStatus>> {
-    let group = Pid::from_raw(child.id().cast_signed());
-    let (send, ended) = mpsc::channel();
-    std::thread::scope(|scope| {
-        scope.spawn(move || send.send(child.wait()));
-        let status = ended.recv_timeout(timeout).ok();
-        if status.is_none() {
-            // It may have just ended by itself.
-            let _ = killpg(group, Signal::SIGKILL);
-        }
-        status.transpose()
-    })
 }

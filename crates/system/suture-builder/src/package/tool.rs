@@ -28,7 +28,7 @@ pub(crate) fn run(watch: &Watch, command: &mut Command) -> Result<String, BuildE
 
 /// Runs a tool. The inner error is the end of its output, for a caller that knows what the failure
 /// means. The outer error is a cause that any tool can have.
-pub(super) fn attempt(watch: &Watch, command: &mut Command) -> Result<Result<String, String>, BuildError> {
+pub(crate) fn attempt(watch: &Watch, command: &mut Command) -> Result<Result<String, String>, BuildError> {
     let output = output(watch, command)?;
     if output.status.success() {
         return Ok(Ok(String::from_utf8_lossy(&output.stdout).into_owned()));

@@ -42,12 +42,13 @@ pub(super) fn run(
             if recipe().is_err() && suture_builder::has_locked_crates(source) && !only.is_empty() {
                 return Err(Failure::usage("a crate is updated as a whole").help("leave --only out"));
             }
+            suture_builder::require_sandbox().map_err(failed)?;
             observer.step("fetching both versions");
             let fix = module_fix(order, changes, only, own_tree.as_deref());
             fix.iter().try_for_each(|fix| observer.module_fix(&fix.diff))?;
             let built = fix.and_then(|fix| {
                 let on_stage = &mut stages(observer);
-                Ok((Builds::start(order, &fix.diff, on_stage)?.with(&fix.diff, on_stage)?, fix))
+                Ok((Builds::start_sandboxed(order, &fix.diff, on_stage)?.with(&fix.diff, on_stage)?, fix))
             });
             let unchanged = Outcome::Unchanged(artifact.clone(), Coverage::default());
             let (pair, mut fix) = match built {

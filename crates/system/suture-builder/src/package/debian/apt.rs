@@ -190,8 +190,9 @@ pub(super) fn substitutes(root: &Root, record: &BuildInfo) -> Vec<String> {
     missing
 }
 
-/// Installs a compiler cache if the archives have one, and removes the downloaded packages.
+/// Installs `fakeroot`, and a compiler cache if the archives have one, and removes the downloaded packages.
 pub(super) fn finish(watch: &Watch, root: &Root) -> Result<(), BuildError> {
+    install(watch, root, &["--no-remove", "install", "fakeroot"], &[])?;
     match install(watch, root, &["--no-remove", "install", "ccache"], &[]) {
         Err(BuildError::Package(PackageError::NoDependencies { said })) => {
             tracing::info!(said, "building without a compiler cache");

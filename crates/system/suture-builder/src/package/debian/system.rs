@@ -30,6 +30,7 @@ impl System {
         if !nix::unistd::geteuid().is_root() {
             return Err(PackageError::NotRoot.into());
         }
+        crate::require_sandbox()?;
         let cache = std::path::absolute(cache).map_err(|error| BuildError::input("cache", cache, error))?;
         let first = packages.first().and_then(|own| own.split('=').next()).unwrap_or_default();
         // With it, a sandbox can start a unit that needs root.

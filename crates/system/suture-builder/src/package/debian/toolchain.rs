@@ -4,8 +4,11 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use crate::crate_hashes::Pass;
 use crate::go::Links;
+use crate::interrupt::Watch;
 use crate::package::root::Root;
+use crate::sandbox::{Mount, Sandbox, files};
 use crate::wrappers;
 
 const LINKERS: [&str; 4] = ["ld", "ld.bfd", "ld.gold", "ld.lld"];
@@ -53,6 +56,31 @@ pub(super) fn wrap(root: &Root) -> io::Result<()> {
         root.write_script(&format!("usr/bin/{name}"), wrappers::STRIP)?;
     }
     root.write_script("usr/sbin/uname", UNAME)
+}
+
+/// The sandbox of a build. Only the shipped source fills the caches: a build with a fix gets copies.
+pub(super) fn sandbox(watch: &Watch, root: &Root, pass: Pass) -> io::Result<Sandbox> {
+    root.admit_build_user()?;
+    let mut places = vec![("/tmp".into(), root.own("work/tmp"))];
+    for name in ["ccache", "gocache"] {
+        let (kept, copy) = (files::writable(root.own(name))?, root.own("work").join(name));
+        if pass == Pass::New {
+            files::copy_regular(watch, &kept, &copy)?;
+        }
+        places.push((Path::new("/suture").join(name), if pass == Pass::New { copy } else { kept }));
+    }
+    places.extend(["go", "work/packages"].map(|name| (Path::new("/suture").join(name), root.own(name))));
+    let above = suture_os::files::directory_of(&root.build_path);
+    places.retain(|(place, _)| !above.starts_with(place));
+    places.push((above.to_owned(), root.work()));
+    files::directory(&root.own("work"), 0o755)?;
+    let mut sandbox = root.sandbox();
+    for (place, directory) in places {
+        let directory = files::writable(directory)?;
+        files::hand_over(&directory)?;
+        sandbox.mount(place, Mount::Writable(directory));
+    }
+    Ok(sandbox)
 }
 
 /// Makes Go keep its links in the next build, and its cache from build to build, if the root has it.
