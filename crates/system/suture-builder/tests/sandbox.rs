@@ -70,6 +70,7 @@ fn a_sandboxed_build_has_nothing_of_its_user() {
         "test -e ../outside",
         "test -e key",
         "grep token .git/config",
+        // Cargo sets it for a test.
         "env | grep ^CARGO_MANIFEST_DIR=",
         "ls -l /proc/self/fd/ | grep outside",
         &format!("test -e /proc/{}/task/{}", std::process::id(), nix::unistd::gettid()),

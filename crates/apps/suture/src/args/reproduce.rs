@@ -8,8 +8,7 @@ use suture_trust::Role;
 /// Build the deltas of a bundle again from source, and compare
 ///
 /// The dossier in the bundle says how they were made. Both builds are made from a copy of your own
-/// source tree. This runs the build command of the dossier and the code of the fix, so use a
-/// machine on which you would build other people's code.
+/// source tree. The build command of the dossier runs in a sandbox of bubblewrap, without a network.
 ///
 /// With a key, a `reproduced` statement is signed if the same deltas come out. Otherwise the answer
 /// shows the differences, nothing is signed, and the exit code is 5.

@@ -40,6 +40,7 @@ scenarios! {
     fix_packaged_jar
     identify_upgraded
     people
+    sandboxed_crate
     scan_debian
     team_builder
     team_exposure

@@ -66,7 +66,7 @@ cache_base_system() {
   local base=$WORK/base package library
   local packages=(base-files bash binutils binutils-x86-64-linux-gnu coreutils 'cpp-[0-9]*' dash diffutils dpkg dpkg-dev findutils gcc
     'gcc-[0-9]*' grep gzip libc-bin libc6 libc6-dev libdpkg-perl 'libgcc-*' 'libperl5*' linux-libc-dev make mount patch perl-base 'perl-modules-*'
-    sed tar util-linux xz-utils)
+    fakeroot libfakeroot sed tar util-linux xz-utils)
   mkdir -p /var/cache/suture/roots "$base"/{dev,proc,etc/apt/{preferences.d,sources.list.d}} \
     "$base"/var/{cache/apt/archives/partial,lib/apt/lists/partial,lib/dpkg/{info,updates},log/apt}
   mkdir -m 1777 "$base/tmp"
@@ -74,8 +74,12 @@ cache_base_system() {
   cp -a /bin /lib /lib64 /sbin "$base"
   cp -a /etc/{dpkg,group,passwd} "$base/etc"
   sed 'p; s/^deb /deb-src /' /etc/apt/sources.list.d/*.list > "$base/etc/apt/sources.list"
-  printf '%s\n' 'Package: build-essential' 'Status: install ok installed' 'Version: 1' 'Architecture: amd64' \
-    "Maintainer: $MAINTAINER" 'Description: preinstalled' > "$base/var/lib/dpkg/status"
+  mkdir -p "$base/usr/bin"
+  ln -s fakeroot-sysv "$base/usr/bin/fakeroot"
+  for package in build-essential fakeroot; do
+    printf '%s\n' "Package: $package" 'Status: install ok installed' 'Version: 1' 'Architecture: amd64' \
+      "Maintainer: $MAINTAINER" 'Description: preinstalled' ''
+  done > "$base/var/lib/dpkg/status"
 
   for package in "${packages[@]}"; do
     find /var/lib/dpkg/info \( -name "$package.list" -o -name "$package:amd64.list" \) -exec cat {} +

@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# A crate's build script runs in the sandbox, the fix shows that script, and `reproduce` checks what the fix shows.
+. "$(dirname "$0")/../machine.sh"
+
+rust_library 1.0.0 vulnerable
+rust_daemon
+echo 'registry.token = "secret"' | tee "$CARGO_HOME/credentials.toml" "$HOME/key" >> "$CARGO_HOME/config.toml"
+cat > build.rs << END
+fn main() {
+    for file in ["$CARGO_HOME/credentials.toml", "$CARGO_HOME/config.toml", "$HOME/key", "/proc/self/environ"] {
+        assert!(!std::fs::read_to_string(file).unwrap_or_default().contains("secret"), "{file}");
+    }
+    std::fs::write("left-behind", "").unwrap();
+}
+END
+rust_library 1.0.1 fixed build.rs
+export CARGO_REGISTRY_TOKEN=secret
+
+build=(suture build --json --source rustserver --running bin/rustserver --run 'cargo build --release --locked'
+  --artifact target/release/rustserver --module answer@1.0.1 -o fix.delta)
+exits 0 "${build[@]}"
+echo "$OUT" > built.json
+[ -z "$(find "$CARGO_HOME" -name left-behind)" ]
+exits 0 cat fix.delta.patch
+prints '+++ b/answer-1.0.1/build.rs'
+prints '- std::hint::black_box(Some("vulnerable"))'
+
+reproduces() {
+  suture bundle create fix.delta --dossier dossier.toml --document fix.delta.patch -o fix.bundle
+  exits "$1" suture reproduce fix.bundle --source rustserver
+}
+suture dossier new fix.delta --provenance built.json
+sed -Ei 's/^(mixed_versions|forensics) = .*/\1 = "yes"/; s/^consensus_class = .*/consensus_class = "local"/
+  s|^builder = .*|builder = "https://ci.example.org"|; s/ = "\?\?.*/ = "answered"/; s/ = \["\?\?.*/ = ["answered"]/' dossier.toml
+reproduces 0
+
+sed -i /left-behind/d fix.delta.patch
+sed -i "s/^patch_sha256 = .*/patch_sha256 = \"$(sha256sum < fix.delta.patch | cut -c -64)\"/" dossier.toml
+reproduces 2
+prints 'shows another source change'
+
+exits 1 env PATH="$WORK/bin" "${build[@]}"
+json '.error | .code == "no-sandbox" and (.help | contains("bubblewrap"))'
