@@ -12,8 +12,8 @@ use sha2::{Digest as _, Sha256};
 
 use crate::error::BuildError;
 use crate::interrupt::Watch;
-use crate::isolated::downloader;
 use crate::package::{tool, watched};
+use crate::sandbox::downloader;
 use crate::{ModuleChange, ModuleFix, crate_lock, patch, tree};
 
 const LOCK: &str = "Cargo.lock";

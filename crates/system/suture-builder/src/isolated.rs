@@ -15,7 +15,7 @@ use std::env;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use nix::unistd::{User, getegid, geteuid};
 
@@ -148,13 +148,6 @@ impl Isolated {
         }
         Ok(sandbox)
     }
-}
-
-/// A command for a program that downloads. The user of the sandbox must be able to read its files.
-pub(crate) fn downloader(program: &str) -> Command {
-    let mut command = Command::new("/bin/sh");
-    command.args(["-c", r#"umask go+rx; exec "$0" "$@""#, program]);
-    command
 }
 
 fn inherit(sandbox: &mut Sandbox, is_allowed: impl Fn(&str) -> bool) {

@@ -91,6 +91,13 @@ pub fn require_sandbox() -> Result<(), BuildError> {
     Err(BuildError::NoSandbox { why })
 }
 
+/// A command for a program that downloads. The user of the sandbox must be able to read its files.
+pub(crate) fn downloader(program: &str) -> Command {
+    let mut command = Command::new("/bin/sh");
+    command.args(["-c", r#"umask go+rx; exec "$0" "$@""#, program]);
+    command
+}
+
 impl Sandbox {
     fn empty() -> Self {
         let temporary = ["/tmp", "/var/tmp", "/dev/shm"].map(|path| (path, Mount::Empty));

@@ -33,7 +33,7 @@ pub(super) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> 
     let name = format!("{module}@{version}");
     let failed =
         |said: &dyn std::fmt::Display| GoError::NoModule { name: name.clone(), said: said.to_string() };
-    let mut go = crate::isolated::downloader("go");
+    let mut go = crate::sandbox::downloader("go");
     go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off")]);
     if module == STANDARD {
         go.env("GOTOOLCHAIN", version).args(["env", "-json", "GOROOT", "GOVERSION"]);

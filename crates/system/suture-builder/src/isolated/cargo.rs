@@ -8,8 +8,8 @@ use std::process::Command;
 
 use toml::{Table, Value};
 
-use super::{add_file, downloader, inherit};
-use crate::sandbox::{Mount, Sandbox, files};
+use super::{add_file, inherit};
+use crate::sandbox::{Mount, Sandbox, downloader, files};
 use crate::scratch::Scratch;
 
 const TABLES: &str = "alias build env patch profile registries resolver source target unstable";

@@ -12,12 +12,12 @@ use std::time::{Duration, SystemTime};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
-use super::{downloader, inherit};
+use super::inherit;
 use crate::error::{BuildError, GoError};
 use crate::go::flags;
 use crate::interrupt::Watch;
 use crate::package::tool;
-use crate::sandbox::{Mount, Sandbox, files};
+use crate::sandbox::{Mount, Sandbox, downloader, files};
 use crate::scratch::Scratch;
 use crate::wrappers::{self, quoted};
 use crate::{Order, Recipe, tree};

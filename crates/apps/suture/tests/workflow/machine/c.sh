@@ -69,7 +69,7 @@ cache_base_system() {
     fakeroot libfakeroot sed tar util-linux xz-utils)
   mkdir -p /var/cache/suture/roots "$base"/{dev,proc,etc/apt/{preferences.d,sources.list.d}} \
     "$base"/var/{cache/apt/archives/partial,lib/apt/lists/partial,lib/dpkg/{info,updates},log/apt}
-  mkdir -m 1777 "$base/tmp"
+  mkdir -m 1777 "$base"/{tmp,var/tmp}
   cp -a /dev/{null,urandom,zero} "$base/dev"
   cp -a /bin /lib /lib64 /sbin "$base"
   cp -a /etc/{dpkg,group,passwd} "$base/etc"
