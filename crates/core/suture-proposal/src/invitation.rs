@@ -1,14 +1,18 @@
 //! The token of `suture join`. It has the trust root, so a machine takes nothing on the server's word.
 
+use std::collections::BTreeSet;
 use std::io::Read as _;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use flate2::Compression;
 use flate2::read::{ZlibDecoder, ZlibEncoder};
 use serde::{Deserialize, Serialize};
-use suture_trust::TrustRoot;
+use suture_trust::{Digest, TrustRoot};
 
 const PREFIX: &str = "suture1.";
+/// Earlier releases named the groups of these presets after the preset alone.
+const EARLIER_PRESETS: [&str; 7] =
+    ["cometbft", "corosync", "etcd", "kraft", "nats", "redis-cluster", "zookeeper"];
 
 /// All that a node or a person needs to reach a fleet.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,9 +25,33 @@ pub struct Invitation {
     pub root: String,
     /// For a node, the secret with which it joins. The server knows its labels by it. People have their keys.
     pub secret: Option<String>,
+    /// The presets whose group has the preset's bare name in this fleet. A token of an earlier release
+    /// lacks the list, and all nodes that have joined with it use bare names.
+    #[serde(default)]
+    pub bare_groups: Option<BTreeSet<String>>,
+}
+
+/// The value of [`Invitation::bare_groups`] for a fleet with these groups.
+pub fn bare_groups(groups: &BTreeSet<String>) -> BTreeSet<String> {
+    let is_digest = |text: &str| text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let derived: BTreeSet<_> = groups
+        .iter()
+        .filter_map(|name| name.rsplit_once('-'))
+        .filter_map(|(preset, digest)| is_digest(digest).then_some(preset))
+        .collect();
+    let is_bare = |preset: &&str| groups.contains(*preset) && !derived.contains(preset);
+    EARLIER_PRESETS.into_iter().filter(is_bare).map(str::to_owned).collect()
 }
 
 impl Invitation {
+    /// The name that all members of the group with this identity have for it in this fleet.
+    pub fn group_name(&self, preset: &str, identity: &str) -> String {
+        if self.bare_groups.as_ref().map_or(EARLIER_PRESETS.contains(&preset), |bare| bare.contains(preset)) {
+            return preset.to_owned();
+        }
+        format!("{preset}-{:.8}", Digest::of(identity.as_bytes()).to_string())
+    }
+
     /// One word, which a shell takes as it is.
     pub fn token(&self) -> String {
         let (json, mut packed) = (serde_json::to_vec(self).unwrap_or_default(), Vec::new());

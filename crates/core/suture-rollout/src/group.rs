@@ -7,6 +7,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+/// `suture join` names a group `PRESET-DIGEST`, with eight digits, or `PRESET` if it has no identity to go by.
+pub(crate) fn preset_of(group: &str) -> &str {
+    let is_digest = |text: &str| text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    group.rsplit_once('-').filter(|(_, digest)| is_digest(digest)).map_or(group, |(preset, _)| preset)
+}
+
 /// How much of a group's voting power must take part.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]

@@ -11,6 +11,7 @@ mod reports;
 mod requests;
 mod restarts;
 mod rollback;
+mod seats;
 mod selection;
 mod suspicion;
 mod waiting;

@@ -213,6 +213,12 @@ impl State {
         member.seats.iter().map(|seat| &seat.group).chain(&member.declared)
     }
 
+    /// The names of the discovered groups that begin with `prefix`.
+    pub(crate) fn discovered_groups<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a String> {
+        let names = self.seats.range(prefix.to_owned()..).map(|(name, _)| name);
+        names.take_while(move |name| name.starts_with(prefix))
+    }
+
     /// The existing nodes that have discovered a group.
     pub(crate) fn seated<'a>(&'a self, group: &str) -> impl Iterator<Item = &'a Member> + use<'a> {
         self.seated_slots(group).map(|(node, _)| &self.members[node])

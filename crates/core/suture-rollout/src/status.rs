@@ -101,6 +101,10 @@ pub enum Blocker {
     Away(String, String, Absence),
     /// This group can't spare another member while these are away.
     Margin(String, Vec<(String, Absence)>),
+    /// In this group, this member is claimed by all of these nodes.
+    SharedSeat(String, String, Vec<String>),
+    /// The nodes of one of these groups carry the members that the other one lacks.
+    SplitGroup(String, String),
     /// This node leads this group, whose followers are in later stages.
     Leader(String, String),
     /// This group would run these builds, each on this node among others.
@@ -159,6 +163,17 @@ impl fmt::Display for Blocker {
                 let away = list(away.iter().map(|(name, absence)| format!("{name} {absence}")));
                 write!(f, "group {group} can't spare another member: {away}")
             }
+            Self::SharedSeat(group, member, nodes) => write!(
+                f,
+                "several nodes claim to be member {member} of group {group} ({}); give each group its own \
+                 `name` in agent.toml, or retire the node that was replaced",
+                list(nodes.iter())
+            ),
+            Self::SplitGroup(first, second) => write!(
+                f,
+                "groups {first} and {second} list the same members; give them one `name` in agent.toml, or \
+                 names of your own if they are different groups"
+            ),
             Self::Leader(node, group) => {
                 write!(f, "{node} leads group {group}, and goes last; move the lead, or replace the plan")
             }

@@ -60,6 +60,28 @@ pub fn has_peers(group: &GroupSettings) -> Result<bool, String> {
     }
 }
 
+/// A text that all members of a group have in common, and that tells it from other groups with its preset.
+pub fn identity(group: &GroupSettings) -> Result<String, String> {
+    let timeout = group.timeout;
+    // Redis has no id for a group, but those of its nodes and sentinels are random.
+    let lowest_id = || {
+        let is_id = |name: &String| name.bytes().all(|byte| byte.is_ascii_hexdigit());
+        discover(group).map(|seen| seen.peers.into_keys().find(is_id))
+    };
+    let found = match &group.preset {
+        Some(GroupPreset::Etcd(site, login)) => etcd::identity(site, login.as_ref(), timeout)?,
+        Some(GroupPreset::CometBft(site)) => cometbft::identity(site, timeout)?,
+        Some(GroupPreset::Nats(site)) => nats::identity(site, timeout)?,
+        Some(GroupPreset::ZooKeeper(file, _)) => Some(zookeeper::identity(file)?),
+        Some(GroupPreset::Kraft(file)) => kraft::identity(file)?,
+        Some(GroupPreset::Corosync(enter)) => Some(corosync::identity(enter, timeout)?),
+        Some(GroupPreset::RedisCluster(_)) => lowest_id()?,
+        Some(GroupPreset::RedisSentinel { master, .. }) => lowest_id()?.map(|id| format!("{master} {id}")),
+        Some(GroupPreset::Metrics(..)) | None => None,
+    };
+    found.filter(|text| !text.trim().is_empty()).ok_or_else(|| "the member doesn't name its group".to_owned())
+}
+
 /// Asks a member how it sees its group.
 pub fn discover(group: &GroupSettings) -> Result<Membership, String> {
     let timeout = group.timeout;

@@ -7,6 +7,7 @@ use suture_agent::Settings;
 use suture_host::software;
 use suture_os::sockets::{Protocol, listening};
 use suture_proposal::daemons::{Daemon, written};
+use suture_proposal::invitation::Invitation;
 use suture_signals::{Sampler, groups};
 use toml::Table;
 
@@ -45,6 +46,16 @@ pub(crate) struct Group {
     pub(crate) table: Table,
     /// Why its member can't be asked. A rollout then counts it as away.
     pub(crate) problem: Option<String>,
+}
+
+impl Group {
+    /// Names the group by its identity. After an error it has the name of its preset.
+    pub(crate) fn identify(&mut self, invitation: &Invitation) -> Result<(), String> {
+        let member = settings("group", &self.table)?.groups.remove(0);
+        let name = invitation.group_name(&member.name, &groups::identity(&member)?);
+        self.table.insert("name".to_owned(), name.into());
+        Ok(())
+    }
 }
 
 pub(crate) fn groups(daemon: &Daemon) -> Vec<Group> {

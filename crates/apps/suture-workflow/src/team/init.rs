@@ -111,6 +111,7 @@ impl Founding<'_> {
             ca: files::read_text(&created.ca, "the CA certificate")?,
             root,
             secret: None,
+            bare_groups: None,
         };
         Login::write(&stage.path().join(BUILDER_DIRECTORY), &invitation, &builder)?;
         voice.step("starting the server");
@@ -138,7 +139,7 @@ impl Founding<'_> {
             url: created.url,
             people: people.iter().map(|(name, _)| (*name).to_owned()).collect(),
             vkey: created.vkey,
-            node_line: member.login.join_line(Some(secret))?,
+            node_line: member.login.join_line(Some((secret, [].into())))?,
             person_line: member.login.join_line(None)?,
         })
     }

@@ -97,7 +97,7 @@ pub fn as_node(
     voice: &dyn Voice,
 ) -> Result<Joined, Failure> {
     require_root("join")?;
-    let (daemons, tables) = recognise(names, voice)?;
+    let (daemons, tables) = recognise(invitation, names, voice)?;
     let body = format!(
         "version = 1\ntrust = \"{TRUST}\"\nlist_software = true\n\n[server]\nurls = [{}]\nca = \"/etc/suture/ca.pem\"\ntoken_file = \"/etc/suture/token\"\n{tables}",
         Value::from(invitation.server.as_str())
@@ -156,7 +156,11 @@ fn require_unedited() -> Result<(), Failure> {
         .help("move it away, or take over what `suture join --dry-run` prints"))
 }
 
-fn recognise(names: &[String], voice: &dyn Voice) -> Result<(Vec<Recognised>, String), Failure> {
+fn recognise(
+    invitation: &Invitation,
+    names: &[String],
+    voice: &dyn Voice,
+) -> Result<(Vec<Recognised>, String), Failure> {
     let mut found = daemons::by_name(&processes::all()?);
     found.retain(|name, pids| if names.is_empty() { daemons::serves(pids) } else { names.contains(name) });
     if let Some(name) = names.iter().find(|name| !found.contains_key(*name)) {
@@ -177,7 +181,10 @@ fn recognise(names: &[String], voice: &dyn Voice) -> Result<(Vec<Recognised>, St
             signals.truncate(known);
             voice.note(&format!("{name} gets no signals, because the node has as many as it may"));
         }
-        let groups = daemons::groups(&daemon);
+        let mut groups = daemons::groups(&daemon);
+        for why in groups.iter_mut().filter_map(|group| group.identify(invitation).err()) {
+            voice.note(&format!("the group of {name} can't be identified; give it the same `name` on all its nodes in {DEFAULT_SETTINGS}: {why}"));
+        }
         for why in groups.iter().filter_map(|group| group.problem.as_ref()) {
             voice.note(&format!("{name} can't be asked about its group, and rollouts wait until its [[group]] in {DEFAULT_SETTINGS} is right: {why}"));
         }

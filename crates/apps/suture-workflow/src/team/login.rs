@@ -1,5 +1,6 @@
 //! A person's directory for one fleet: its address, its CA, a copy of its trust root, and the name of their key.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use suture_host::signer::{self, BoxedSigner};
 use suture_host::trust::amendments;
 use suture_host::{Failure, files};
-use suture_proposal::invitation::Invitation;
+use suture_proposal::invitation::{Invitation, bare_groups};
 use suture_proposal::team;
 use suture_trust::{PublicKey, Signer as _};
 
@@ -184,14 +185,15 @@ impl Login {
         })
     }
 
-    /// The command that lets in a node with this `secret`, or else a person of the trust root.
-    pub fn join_line(&self, secret: Option<String>) -> Result<String, Failure> {
+    /// The command that lets in a node, given its secret and the fleet's groups, or else a person of the trust root.
+    pub fn join_line(&self, node: Option<(String, BTreeSet<String>)>) -> Result<String, Failure> {
+        let (secret, bare_groups) = node.map(|(secret, groups)| (secret, bare_groups(&groups))).unzip();
         let (ca, root) =
             (files::read_text(&self.ca(), "the CA certificate")?, amendments::root_text(&self.trust())?);
         let sudo = if secret.is_some() { "sudo " } else { "" };
         Ok(format!(
             "{sudo}suture join {}",
-            Invitation { server: self.server.clone(), ca, root, secret }.token()
+            Invitation { server: self.server.clone(), ca, root, secret, bare_groups }.token()
         ))
     }
 }

@@ -75,8 +75,12 @@ fn issue(
     console: &Console,
 ) -> Result<Exit, Failure> {
     let (token, expires) = (secret(), server.expiry(life)?);
+    let line = |login: Login| {
+        let groups = server.ask(OperatorClient::fleet)?.sources.into_iter().flat_map(|nodes| nodes.groups);
+        login.join_line(Some((token.clone(), groups.collect())))
+    };
+    let whole = login.map(line).transpose()?;
     let id = server.act(command(digest(token.as_bytes()), expires), reason)?;
-    let whole = login.map(|login| login.join_line(Some(token.clone()))).transpose()?;
     let mut answer = json!({ "id": id, "token": token, "expires": expires });
     if let Some(whole) = &whole {
         answer["line"] = json!(whole);

@@ -5,7 +5,7 @@ use suture_bundle::dossier::Origin;
 use suture_fleet_api::amendment::amended;
 use suture_proposal::Authorship;
 use suture_proposal::bundle::{Delta, Made, Opened, Record};
-use suture_proposal::invitation::Invitation;
+use suture_proposal::invitation::{Invitation, bare_groups};
 use suture_proposal::update::Fate;
 
 fn stored(name: &str) -> Vec<u8> {
@@ -86,4 +86,17 @@ fn the_settings_of_a_joined_node_open() {
     let settings =
         suture_agent::Settings::parse(str::from_utf8(&stored("team/agent.toml")).unwrap()).unwrap();
     assert!(settings.list_software && settings.signals.len() == 1);
+}
+
+#[test]
+fn a_node_names_its_group_as_the_members_that_joined_before() {
+    let earlier = Invitation::read(&String::from_utf8(stored("team/token")).unwrap()).unwrap();
+    assert_eq!(earlier.group_name("etcd", "a"), "etcd");
+    let groups = ["etcd", "nats", "nats-0123abcd"].map(String::from).into();
+    let token = Invitation { bare_groups: Some(bare_groups(&groups)), ..earlier }.token();
+    for token in [token, String::from_utf8(stored("team/token-with-groups")).unwrap()] {
+        let invitation = Invitation::read(&token).unwrap();
+        let names = ["etcd", "nats", "kraft"].map(|preset| invitation.group_name(preset, "a"));
+        assert_eq!(names, ["etcd", "nats-ca978112", "kraft-ca978112"]);
+    }
 }

@@ -61,7 +61,11 @@ impl Rollout {
     }
 
     /// The members whose view of the group counts. One that is cut off sees all others as down.
-    fn witnesses<'a>(&'a self, group: &'a str, age: Age) -> impl Iterator<Item = (&'a str, &'a Membership)> {
+    pub(super) fn witnesses<'a>(
+        &'a self,
+        group: &'a str,
+        age: Age,
+    ) -> impl Iterator<Item = (&'a str, &'a Membership)> {
         self.state.seated_slots(group).flat_map(move |(name, slot)| {
             let (name, views) =
                 (name.as_str(), self.report(*slot, age).map_or(&[][..], |report| &report.groups));
@@ -206,15 +210,15 @@ impl Rollout {
             .collect();
         let mut lists = Vec::from_iter(lists);
         lists.sort_by_key(|(_, peers)| Reverse(peers.len()));
-        let mut carriers = BTreeMap::new();
-        for member in self.state.seated(group) {
-            for seat in member.seats.iter().filter(|seat| seat.group == group) {
-                carriers.entry(&seat.member).or_insert(member);
-            }
-        }
+        let claims = self.claims(group);
         let discovered = lists.into_iter().map(|(quorum, peers)| {
             let voter = |(name, power): (&String, u64)| {
-                self.discovered_voter(group, name, power, carriers.get(name).copied())
+                // A rollback goes on although nodes share a seat. The seat is away if one of them is.
+                let claimants = claims.get(name).into_iter().flatten();
+                claimants
+                    .map(|node| self.discovered_voter(group, name, power, Some(node)))
+                    .min_by_key(|voter| voter.absence.is_none())
+                    .unwrap_or_else(|| self.discovered_voter(group, name, power, None))
             };
             let mut voters: Vec<_> = peers.into_iter().map(voter).collect();
             self.count_unplaced(group, &mut voters, moving);

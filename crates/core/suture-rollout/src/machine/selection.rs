@@ -159,7 +159,11 @@ impl Rollout {
         }
         // After completion and in a rescue, the missing patch may be why a node can't catch up.
         let lag = self.lagging(member).filter(|_| self.state.phase != Phase::Completed && !member.is_rescued);
-        let obstacle = lag.or_else(|| self.mixed_builds(member)).or_else(|| self.other_work(member));
+        let obstacle = self
+            .misnamed_group(member)
+            .or(lag)
+            .or_else(|| self.mixed_builds(member))
+            .or_else(|| self.other_work(member));
         let margin = || self.margin(member, chosen).filter(|_| is_on(Guard::Margin));
         if let Some(blocker) = obstacle.or_else(margin) {
             return Some(vec![blocker]);

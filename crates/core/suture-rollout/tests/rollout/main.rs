@@ -11,4 +11,5 @@ mod nodes;
 mod operators;
 mod plans;
 mod protection;
+mod seats;
 mod stages;

@@ -130,3 +130,8 @@ pub fn membership(answers: &Answers, round: Duration, now: Timestamp) -> Result<
     seen.timeout_ms = Some(PROPOSE.as_millis() as u32);
     super::checked(seen)
 }
+
+/// The chain id.
+pub(super) fn identity(site: &Website, timeout: Duration) -> Result<Option<String>, String> {
+    Ok(call(&Resource::of(site, timeout)?, "status")?["node_info"]["network"].as_str().map(str::to_owned))
+}

@@ -91,3 +91,13 @@ pub fn membership(keys: &str, status: &str) -> Result<Membership, String> {
     super::require_votes(&mut seen, needed);
     super::checked(seen)
 }
+
+/// The cluster name, and the first node's address, because many clusters keep the packaged name.
+pub(super) fn identity(enter: &[String], timeout: Duration) -> Result<String, String> {
+    let keys = keys(enter, timeout)?;
+    let keys = values(&keys);
+    let addresses =
+        keys.iter().filter(|(key, _)| key.starts_with("nodelist.node.") && key.ends_with(".ring0_addr"));
+    let first = addresses.map(|(_, address)| *address).min().unwrap_or_default();
+    Ok(format!("{} {first}", keys.get("totem.cluster_name").unwrap_or(&"")))
+}

@@ -235,3 +235,18 @@ pub(super) fn voting_state(site: &Website, timeout: Duration) -> Result<Vec<Path
     let log = option("wal-dir").or_else(|| Some(option("data-dir")?.join("member/wal")));
     Ok(vec![log.filter(|log| log.is_absolute()).ok_or("its command line has no absolute --data-dir")?])
 }
+
+/// The cluster id. A learner answers only the second call, which needs a login where the first doesn't.
+pub(super) fn identity(
+    site: &Website,
+    login: Option<&EtcdLogin>,
+    timeout: Duration,
+) -> Result<Option<String>, String> {
+    const STATUS: &str = "v3/maintenance/status";
+    let etcd = Gateway::new(site, login, timeout)?;
+    let answer = match etcd.call(LIST, &json!({}))? {
+        Ok(answer) => answer,
+        Err(_) => etcd.call(STATUS, &json!({}))?.map_err(|refusal| refusal.explained(STATUS))?,
+    };
+    Ok(answer["header"]["cluster_id"].as_str().map(str::to_owned))
+}

@@ -15,6 +15,7 @@ use crate::probes;
 const REQUEST: &[u8] =
     b"\0\0\0\x27\0\x37\0\x01\0\0\0\0\xff\xff\0\x02\x13__cluster_metadata\x02\0\0\0\0\0\0\0";
 const ANSWER_BYTES_MAX: u32 = 1 << 20;
+const LOG_KEYS: [&str; 3] = ["metadata.log.dir", "log.dirs", "log.dir"];
 const NOT_LEADER: i64 = 6;
 /// The default of `controller.quorum.fetch.timeout.ms`.
 const FETCH_TIMEOUT_MS: u32 = 2000;
@@ -175,6 +176,12 @@ pub fn membership(settings: &Settings, described: Option<&Description>) -> Resul
 
 /// `quorum-state` lies in the directory of the metadata log.
 pub(super) fn voting_state(file: &Path) -> Result<Vec<PathBuf>, String> {
-    let directory = Settings::of(file)?.directory(&["metadata.log.dir", "log.dirs", "log.dir"])?;
+    let directory = Settings::of(file)?.directory(&LOG_KEYS)?;
     Ok(vec![directory.join("__cluster_metadata-0")])
+}
+
+/// The cluster id, with which the storage was formatted.
+pub(super) fn identity(file: &Path) -> Result<Option<String>, String> {
+    let directory = Settings::of(file)?.directory(&LOG_KEYS)?;
+    Ok(Settings::of(&directory.join("meta.properties"))?.get("cluster.id").map(str::to_owned))
 }

@@ -83,3 +83,16 @@ pub(super) fn voting_state(site: &Website, timeout: Duration) -> Result<Vec<Path
     let account = server["system_account"].as_str().unwrap_or("$SYS");
     Ok(vec![store.ok_or("its `store_dir` is not absolute")?.join(account).join("_js_")])
 }
+
+/// The JetStream domain, and the first name among the clusters that gateways connect.
+pub(super) fn identity(site: &Website, timeout: Duration) -> Result<Option<String>, String> {
+    let monitor = Resource::of(site, timeout)?;
+    let (server, gateways) = (monitor.json("varz")?.1, monitor.json("gatewayz")?.1);
+    let configured =
+        server["gateway"]["gateways"].as_array().into_iter().flatten().chain([&server["cluster"]]);
+    let connected =
+        gateways["outbound_gateways"].as_object().into_iter().flatten().map(|(name, _)| name.as_str());
+    let first = configured.filter_map(|cluster| cluster["name"].as_str()).chain(connected).min();
+    let domain = server["jetstream"]["config"]["domain"].as_str().unwrap_or_default();
+    Ok(first.map(|cluster| format!("{domain} {cluster}")))
+}

@@ -3,6 +3,7 @@
 //! No server names the members that are down. A leader that answers `mntr` tells when none is.
 
 use std::io::{Read as _, Write as _};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ const ANSWER_BYTES_MAX: u64 = 1 << 20;
 const TICK_MS: u32 = 3000;
 pub(super) const ALONE: &str = "the server is in no ensemble";
 
-pub(super) fn discover(file: &Path, address: Option<&str>, timeout: Duration) -> Result<Membership, String> {
+fn ensemble_settings(file: &Path) -> Result<Settings, String> {
     let mut settings = Settings::of(file)?;
     if let Some(members) = settings.get("dynamicConfigFile").map(PathBuf::from) {
         settings.0.extend(Settings::of(&members)?.0);
@@ -24,6 +25,27 @@ pub(super) fn discover(file: &Path, address: Option<&str>, timeout: Duration) ->
     if !settings.0.keys().any(|key| key.starts_with("server.")) {
         return Err(ALONE.to_owned());
     }
+    Ok(settings)
+}
+
+/// The id and quorum address of the first server, which stay when the ensemble grows. Where each server
+/// writes a wildcard in place of its own host, the hosts differ from file to file, and only the port counts.
+pub(super) fn identity(file: &Path) -> Result<String, String> {
+    let settings = ensemble_settings(file)?;
+    let servers = settings.0.iter().filter_map(|(key, line)| {
+        let line = line.trim();
+        let (host, ports) =
+            line.strip_prefix('[').map_or_else(|| line.split_once(':'), |rest| rest.split_once("]:"))?;
+        Some((key.strip_prefix("server.")?.parse::<u64>().ok()?, host, ports.split(':').next()?))
+    });
+    let has_wildcard =
+        servers.clone().any(|(_, host, _)| host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
+    let (id, host, port) = servers.min().ok_or("its settings have no `server.ID=HOST:PORT:PORT`")?;
+    Ok(format!("{id} {} {port}", if has_wildcard { "" } else { host }).to_lowercase())
+}
+
+pub(super) fn discover(file: &Path, address: Option<&str>, timeout: Duration) -> Result<Membership, String> {
+    let settings = ensemble_settings(file)?;
     let id = java_settings::read(&settings.directory(&["dataDir"])?.join("myid"))?;
     let id: u64 = String::from_utf8_lossy(&id).trim().parse().map_err(|_| "its file `myid` has no number")?;
     let address = address.map(str::to_owned).or_else(|| client_address(&settings, id));

@@ -7,7 +7,7 @@ use suture_fleet_api::signal::Reading;
 use suture_rollout::{Quorum, Unit};
 use suture_signals::groups::position;
 
-use crate::rig::{Daemon, go_program, member, next, ports, sampler, sees, until, votes};
+use crate::rig::{Daemon, common_identity, go_program, member, next, ports, sampler, sees, until, votes};
 
 fn freeze_and_halt(version: &str) {
     let program = go_program(&format!("github.com/cometbft/cometbft/cmd/cometbft@{version}"));
@@ -32,6 +32,7 @@ fn freeze_and_halt(version: &str) {
         .map(|number| member(&format!("preset = 'cometbft'; url = 'http://{host}:{}'", port + 10 + number)));
     let seen = groups.each_ref().map(|group| sees(group, |seen| seen.caught_up && votes(seen) == (4, 4)));
     assert!(seen.iter().all(|own| own.quorum == Quorum::Bft && own.peers == seen[0].peers));
+    assert!(common_identity(&groups).starts_with("chain-"));
     for leads in [true, false] {
         sees(&groups[0], |seen| seen.leads == leads);
     }

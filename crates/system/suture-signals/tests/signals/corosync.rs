@@ -6,7 +6,7 @@ use suture_agent::GroupSettings;
 use suture_rollout::Quorum;
 use suture_signals::groups::{corosync, discover, voting_state};
 
-use crate::rig::{Daemon, member, sees, until, votes};
+use crate::rig::{Daemon, common_identity, member, sees, until, votes};
 
 /// A bridge in a network of its own.
 struct Ring(Daemon);
@@ -61,6 +61,7 @@ fn a_ring_with_unequal_votes_loses_one_member_and_then_its_quorum() {
         // Each member beyond the second adds 650 ms to the token.
         assert_eq!(seen.timeout_ms, Some(1650));
     }
+    assert_eq!(common_identity(&members), "test 10.77.0.1");
     assert_eq!(voting_state(&members[0]), Ok(vec![daemons[0].folder.path().canonicalize().unwrap()]));
     let stopped = Command::new("kill").args(["-STOP", &daemons[2].pid().to_string()]).status();
     assert!(stopped.unwrap().success());

@@ -9,7 +9,7 @@ use suture_rollout::{Membership, Quorum, Unit};
 use suture_signals::groups::{discover, hand_over, position, voting_state};
 use tempfile::TempDir;
 
-use crate::rig::{Daemon, go_program, member, ports, sees, until, votes};
+use crate::rig::{Daemon, common_identity, go_program, member, ports, sees, until, votes};
 
 fn built(version: &str) -> String {
     go_program(&format!("go.etcd.io/etcd/server/v3@v{version}"))
@@ -90,6 +90,7 @@ impl Cluster {
         until(|| (height() > before).then_some(()));
         self.add(4, "existing");
         let own = self.learner();
+        assert!(common_identity(&[0, 1, 2, 3].map(|number| self.member(number))).parse::<u64>().is_ok());
         for number in 0..3 {
             sees(&self.member(number), |seen| {
                 seen.peers.get(&own.member).is_some_and(|peer| peer.power == 0)

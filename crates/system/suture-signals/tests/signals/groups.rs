@@ -2,7 +2,7 @@
 
 use suture_agent::GroupSettings;
 use suture_rollout::{Membership, Quorum};
-use suture_signals::groups::{discover, hand_over};
+use suture_signals::groups::{discover, hand_over, identity};
 
 use crate::rig::{member, serve};
 
@@ -73,4 +73,25 @@ fn a_command_hands_over_and_the_member_has_to_confirm_it() {
     assert_eq!(hands_over(&[&follows], "false", "1m"), "Ok([])");
     let alone = format!("{PAGE}consensus_member_up{{member=\"c\"}} 0");
     assert!(hands_over(&[&alone], "true", "1m").contains("all other voters are down"));
+}
+
+#[test]
+fn servers_in_java_take_their_identity_from_their_files() {
+    let folder = tempfile::tempdir().unwrap();
+    let of = |preset: &str, settings: &str| {
+        let file = folder.path().join("settings");
+        std::fs::write(&file, settings).unwrap();
+        identity(&member(&format!("preset = '{preset}'; file = '{}'", file.display()))).unwrap()
+    };
+    for (settings, expected) in [
+        ("server.2=a:2888:3888\nserver.3=b:2888:3888", "2 a 2888"),
+        ("server.10=c:2888:3888\r\nserver.2 = A:2888:3888:participant;[::]:2181\r\n", "2 a 2888"),
+        ("server.2=[fd00::1]:2889:3888", "2 fd00::1 2889"),
+        ("server.1=0.0.0.0:2888:3888\nserver.2=b:2888:3888", "1  2888"),
+        ("server.1=a:2888:3888\nserver.2=[::]:2888:3888", "1  2888"),
+    ] {
+        assert_eq!(of("zookeeper", settings), expected);
+    }
+    std::fs::write(folder.path().join("meta.properties"), "node.id=1\ncluster.id=abc").unwrap();
+    assert_eq!(of("kraft", &format!("log.dirs={},/other", folder.path().display())), "abc");
 }

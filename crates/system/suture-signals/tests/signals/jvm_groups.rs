@@ -6,7 +6,7 @@ use std::process::Command;
 use nix::sys::signal::Signal;
 use suture_signals::groups::{discover, voting_state};
 
-use crate::rig::{Daemon, foreign, member, ports, sees, until, votes};
+use crate::rig::{Daemon, common_identity, foreign, member, ports, sees, until, votes};
 
 const JAVA: &str = "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m -cp";
 
@@ -72,6 +72,7 @@ fn kraft(version: &str) {
     });
     let (first, second) = ((leader + 1) % 3, (leader + 2) % 3);
     assert!(voting_state(&groups[first]).unwrap()[0].join("quorum-state").is_file());
+    assert_eq!(common_identity(&groups), "c3V0dXJlLWRyaWxsLTAwMQ");
 
     servers[first].signal(Signal::SIGSTOP);
     sees(&groups[second], |seen| {

@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal;
 use suture_signals::groups::{discover, voting_state};
 
-use crate::rig::{Daemon, go_program, member, ports, sees, until, votes};
+use crate::rig::{Daemon, common_identity, go_program, member, ports, sees, until, votes};
 
 fn freeze_and_loss(program: &str) {
     let ((host, port), folder) = (ports(), tempfile::tempdir().unwrap());
@@ -28,6 +28,7 @@ fn freeze_and_loss(program: &str) {
     let (first, second) = ((leader + 1) % 3, (leader + 2) % 3);
     assert_eq!(whole(leader).peers.keys().collect::<Vec<_>>(), ["n0", "n1", "n2"]);
     assert_eq!((whole(first).member, whole(first).peers["others"].power), (format!("n{first}"), 1));
+    assert_eq!(common_identity(&groups), " c");
     assert!(voting_state(&groups[first]).unwrap()[0].join("_meta_").is_dir());
 
     servers[first].as_ref().unwrap().signal(Signal::SIGSTOP);

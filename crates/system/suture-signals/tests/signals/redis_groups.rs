@@ -10,7 +10,7 @@ use nix::unistd::Pid;
 use suture_fleet_api::signal::Reading;
 use suture_signals::groups::{discover, hand_over, redis_cluster, voting_state};
 
-use crate::rig::{Daemon, member, next, ports, sampler, sees, until, votes};
+use crate::rig::{Daemon, common_identity, member, next, ports, sampler, sees, until, votes};
 
 fn cli(host: &str, port: u16, words: &str) -> String {
     let output =
@@ -101,6 +101,7 @@ fn a_cluster_with_a_replica_a_hand_over_and_a_master_that_stands_still() {
         sees(&members[number], |seen| seen.caught_up && seen.peers.len() == 4 && votes(seen) == (3, 3))
     };
     let (master, empty) = (whole(0), whole(3));
+    assert!(master.peers.contains_key(&common_identity(&[0, 3].map(|number| members[number].clone()))));
     assert_eq!((master.leads, master.timeout_ms), (true, Some(5000)));
     assert!(master.warning.as_ref().unwrap().contains("no replica") && empty.warning.is_none());
     assert_eq!((empty.leads, empty.peers[&empty.member].power), (false, 0));
@@ -158,6 +159,7 @@ fn sentinels_with_a_hand_over_that_loses_no_write() {
     });
     assert_eq!((votes(&seen), seen.leads, seen.timeout_ms), ((3, 3), false, Some(10_000)));
     assert!(sees(&master, |seen| seen.caught_up).leads && !sees(&replica, |seen| seen.caught_up).leads);
+    assert!(common_identity(&[sentinel.clone(), replica.clone()]).starts_with("main "));
     assert!(discover(&member(&keys.replace("main", "other"))).unwrap_err().contains("No such master"));
     assert!(voting_state(&sentinel).unwrap()[0].ends_with("conf"));
 

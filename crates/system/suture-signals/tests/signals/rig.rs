@@ -72,6 +72,15 @@ pub(crate) fn sees(group: &GroupSettings, holds: impl Fn(&Membership) -> bool) -
     }
 }
 
+/// The identity of a group, on which all of these members must agree.
+#[track_caller]
+pub(crate) fn common_identity(members: &[GroupSettings]) -> String {
+    let mut all: Vec<_> = members.iter().map(|member| groups::identity(member).unwrap()).collect();
+    all.dedup();
+    assert_eq!(all.len(), 1, "{all:?}");
+    all.remove(0)
+}
+
 /// The voting power that is up, and all of it.
 pub(crate) fn votes(seen: &Membership) -> (u64, u64) {
     let up = seen.peers.values().filter(|peer| peer.is_up == Some(true));
