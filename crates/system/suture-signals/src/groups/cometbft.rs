@@ -19,6 +19,8 @@ use crate::probes::excerpt;
 const PROPOSE: Duration = Duration::from_secs(3);
 /// A commit needs only two thirds, so it often lacks a slow validator.
 const COMMITS: u64 = 3;
+/// `BlockIDFlagCommit`. A vote for nil has its validator's address too.
+const FOR_THE_BLOCK: u64 = 2;
 const PAGE_LEN: usize = 100;
 /// `RoundStepPropose`. Before it, a chain without empty blocks waits for transactions.
 const FIRST_TIMED_STEP: u64 = 3;
@@ -101,7 +103,10 @@ pub(super) fn discover(
 pub fn membership(answers: &Answers, round: Duration, now: Timestamp) -> Result<Membership, String> {
     let Answers { status, state, validators, commits } = answers;
     let signatures = commits.iter().flat_map(|commit| list(&commit["signed_header"]["commit"]["signatures"]));
-    let signers: BTreeSet<_> = signatures.filter_map(|one| one["validator_address"].as_str()).collect();
+    let signers: BTreeSet<_> = signatures
+        .filter(|vote| vote["block_id_flag"] == FOR_THE_BLOCK)
+        .filter_map(|one| one["validator_address"].as_str())
+        .collect();
     let address = |one: &Value| one["address"].as_str().unwrap_or_default().to_owned();
     let peer = |one: &Value| {
         let is_up = (!commits.is_empty()).then(|| signers.contains(address(one).as_str()));

@@ -158,7 +158,7 @@ pub fn membership(settings: &Settings, described: Option<&Description>) -> Resul
         seen.peers.extend(
             voters
                 .iter()
-                .map(|own| (own.id.to_string(), Peer { power: 1, is_up: Some(is_recent(own.fetched)) })),
+                .map(|own| (own.id.to_string(), Peer { power: 1, is_up: Some(is_recent(own.caught_up)) })),
         );
         seen.caught_up =
             voters.iter().chain(observers).any(|own| own.id == i64::from(id) && is_recent(own.caught_up));

@@ -16,8 +16,13 @@ use crate::http::Resource;
 const ELECTION_MS: u32 = 4000;
 /// The leader sends a heartbeat each second, and each follower answers it.
 const SILENCE_NS: u64 = 2_500_000_000;
-/// In the view of a server that can't name them, these stand for the members that it has routes to, and for the rest.
-const OTHERS: [(&str, bool); 2] = [("others", true), ("unreached", false)];
+/// In the view of a server that can't name them, this stands for the members that it has routes to.
+const OTHERS: &str = "others";
+/// The rest, in a single cluster. They are down.
+const UNREACHED: &str = "unreached";
+/// The rest, with gateways. A follower can't see them. The leader vouches for this name, because its own
+/// list has each of them, and a move must be safe under that list too.
+const REMOTE: &str = "remote";
 
 /// The pages of a server.
 #[derive(Debug)]
@@ -59,16 +64,19 @@ pub fn membership(Pages { server, jetstream, routes, is_healthy }: &Pages) -> Re
     for replica in group["replicas"].as_array().into_iter().flatten().filter(|_| leads) {
         let is_heard = replica["active"].as_u64().is_some_and(|ago| (1..SILENCE_NS).contains(&ago));
         let name = replica["name"].as_str().unwrap_or_default().to_owned();
-        seen.peers.insert(name, voter(is_heard && replica["offline"] != true));
+        seen.peers.insert(name, voter(is_heard && replica["current"] != false && replica["offline"] != true));
     }
     let routes = routes["routes"].as_array().into_iter().flatten();
     let linked: BTreeSet<_> = routes.filter_map(|route| route["remote_id"].as_str()).collect();
     let (named, unnamed) = (seen.peers.len() as u64, size.saturating_sub(seen.peers.len() as u64));
     let reached = if leads { 0 } else { (linked.len() as u64 + 1).saturating_sub(named).min(unnamed) };
-    for ((name, is_up), power) in
-        OTHERS.into_iter().zip([reached, unnamed - reached]).filter(|(_, power)| *power > 0)
-    {
-        seen.peers.insert(name.to_owned(), Peer { power, is_up: Some(is_up) });
+    let has_gateways = server["gateway"]["name"].is_string();
+    let rest = if has_gateways && !leads { (REMOTE, None) } else { (UNREACHED, Some(false)) };
+    for ((name, is_up), power) in [((OTHERS, Some(true)), reached), (rest, unnamed - reached)] {
+        seen.peers.extend((power > 0).then(|| (name.to_owned(), Peer { power, is_up })));
+    }
+    if has_gateways && leads {
+        seen.peers.entry(REMOTE.to_owned()).or_insert(Peer { power: 0, is_up: Some(true) });
     }
     super::checked(Membership { member, caught_up: *is_healthy && leader.is_some(), ..seen })
 }

@@ -1,10 +1,11 @@
-//! Groups that describe themselves in metrics.
+//! Groups that describe themselves in metrics, and the answers and files of other presets.
 
+use serde_json::json;
 use suture_agent::GroupSettings;
 use suture_rollout::{Membership, Quorum};
-use suture_signals::groups::{discover, hand_over, identity};
+use suture_signals::groups::{cometbft, discover, hand_over, identity, nats};
 
-use crate::rig::{member, serve};
+use crate::rig::{member, serve, votes};
 
 const PAGE: &str = r#"consensus_member_power{member="a"} 10
 consensus_member_power{member="b"} 20
@@ -94,4 +95,38 @@ fn servers_in_java_take_their_identity_from_their_files() {
     }
     std::fs::write(folder.path().join("meta.properties"), "node.id=1\ncluster.id=abc").unwrap();
     assert_eq!(of("kraft", &format!("log.dirs={},/other", folder.path().display())), "abc");
+}
+
+#[test]
+fn a_vote_for_nil_is_no_signature_of_the_block() {
+    let now = jiff::Timestamp::UNIX_EPOCH;
+    for (flag, signs) in [(1, false), (2, true), (3, false)] {
+        let signatures = json!([{ "block_id_flag": flag, "validator_address": "A" }]);
+        let answers = cometbft::Answers {
+            status: json!({ "sync_info": { "catching_up": false }, "validator_info": { "address": "A" } }),
+            state: json!({ "round_state": { "start_time": now.to_string() } }),
+            validators: vec![json!({ "validators": [{ "address": "A", "voting_power": "1" }] })],
+            commits: vec![json!({ "signed_header": { "commit": { "signatures": signatures } } })],
+        };
+        let seen = cometbft::membership(&answers, std::time::Duration::from_secs(3), now).unwrap();
+        assert_eq!((seen.peers["A"].is_up, seen.caught_up), (Some(signs), signs));
+    }
+}
+
+#[test]
+fn only_the_leader_judges_the_servers_behind_a_gateway() {
+    let replicas = ["b", "c", "d"].map(|name| json!({ "name": name, "active": 1, "current": name != "d" }));
+    let view = |name: &str, gateway| {
+        let pages = nats::Pages {
+            server: json!({ "server_name": name, "gateway": gateway }),
+            jetstream: json!({ "meta_cluster": { "cluster_size": 4, "leader": "a", "replicas": replicas } }),
+            routes: json!({ "routes": [{ "remote_id": "x" }] }),
+            is_healthy: true,
+        };
+        nats::membership(&pages).unwrap()
+    };
+    let [leader, follower] = ["a", "b"].map(|name| view(name, json!({ "name": "east" })));
+    assert_eq!((votes(&follower), follower.peers["remote"].is_up), ((2, 4), None));
+    assert_eq!((votes(&leader), leader.peers["remote"].is_up), ((3, 4), Some(true)));
+    assert_eq!(view("b", json!({})).peers["unreached"].is_up, Some(false));
 }
