@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use suture_trust::{Digest, TrustRoot};
 
 const PREFIX: &str = "suture1.";
+const CANDIDATES_MAX: usize = 16;
 /// Earlier releases named the groups of these presets after the preset alone.
 const EARLIER_PRESETS: [&str; 7] =
     ["cometbft", "corosync", "etcd", "kraft", "nats", "redis-cluster", "zookeeper"];
@@ -60,11 +61,28 @@ impl Invitation {
         format!("{PREFIX}{}", BASE64_URL_SAFE_NO_PAD.encode(packed))
     }
 
-    /// Reads a token, also one that a mail has broken into lines.
-    pub fn read(token: &str) -> Result<Self, String> {
+    /// Finds the token in a text, such as the printed command or a mail that wraps and quotes it.
+    pub fn read(text: &str) -> Result<Self, String> {
+        let text = text.replace(|sign: char| sign.is_whitespace() || ">|=\\".contains(sign), "");
+        let (mut found, mut error) = (None, format!("it has no word that begins with `{PREFIX}`"));
+        for candidate in text.split(PREFIX).skip(1).take(CANDIDATES_MAX) {
+            match Self::unpack(candidate) {
+                Ok(next) if found.as_ref().is_some_and(|first| *first != next) => {
+                    return Err("the text has several tokens; give only one".to_owned());
+                }
+                Ok(next) => found = Some(next),
+                Err(why) => error = why,
+            }
+        }
+        found.ok_or(error)
+    }
+
+    /// Other words may follow. The compressed stream has its own end and checksum.
+    fn unpack(text: &str) -> Result<Self, String> {
         const DAMAGED: &str = "it is cut short or changed";
-        let token: String = token.split_whitespace().collect();
-        let text = token.strip_prefix(PREFIX).ok_or(format!("it doesn't begin with `{PREFIX}`"))?;
+        let mut text: Vec<_> =
+            text.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte)).collect();
+        text.resize(text.len().next_multiple_of(4), b'_');
         let (packed, mut json) = (BASE64_URL_SAFE_NO_PAD.decode(text).map_err(|_| DAMAGED)?, Vec::new());
         ZlibDecoder::new(packed.as_slice())
             .take(TrustRoot::TEXT_LEN_MAX as u64)

@@ -100,3 +100,18 @@ fn a_node_names_its_group_as_the_members_that_joined_before() {
         assert_eq!(names, ["etcd", "nats-ca978112", "kraft-ca978112"]);
     }
 }
+
+#[test]
+fn a_token_is_found_in_the_text_around_it() {
+    let [token, other] =
+        ["team/token", "team/token-with-groups"].map(|name| String::from_utf8(stored(name)).unwrap());
+    let (head, tail) = token.split_at(70);
+    for text in [
+        format!("ann@suture1.example:~$ sudo suture join {token} --dry-run"),
+        format!("Run `{token}`. Again: \"{token}\""),
+        format!("> > {head}\r\n> > {tail}\r\nThanks"),
+    ] {
+        assert!(Invitation::read(&text).unwrap() == Invitation::read(&token).unwrap(), "{text}");
+    }
+    assert!(Invitation::read(&(token + &other)).is_err_and(|why| why.contains("several tokens")));
+}
