@@ -98,12 +98,14 @@ pub(super) fn check(installation: &Installation<'_>, timeout: Duration) -> Resul
     simulation.args(files(installation, &packages, Side::New));
     let plan = command::succeed(&mut simulation, timeout, Leftovers::Kill)
         .map_err(|why| format!("`apt-get --simulate` {why}"))?;
-    let plan = plan.stdout.text();
-    let changed = plan.lines().filter_map(|line| {
-        line.strip_prefix("Inst ").or(line.strip_prefix("Remv "))?.split([' ', ':']).next()
-    });
-    let is_own = |name: &str| packages.iter().any(|package| update.files[package.index].name == name);
-    let others: Vec<String> = changed.filter(|name| !is_own(name)).map(str::to_owned).collect();
+    let identify = |file| {
+        let mut query = tool("dpkg-deb");
+        query.args(["--show", "--showformat=${Package}:${Architecture}", "--"]).arg(file);
+        let run = command::succeed(&mut query, QUERY_TIMEOUT, Leftovers::Kill);
+        run.map(|run| run.stdout.text().trim().to_owned()).map_err(|why| format!("`dpkg-deb` {why}"))
+    };
+    let signed = files(installation, &packages, Side::New).into_iter().map(identify);
+    let others = other_changes(&plan.stdout.text(), &signed.collect::<Result<Vec<_>, _>>()?);
     if others.is_empty() {
         return Ok(());
     }
@@ -111,6 +113,20 @@ pub(super) fn check(installation: &Installation<'_>, timeout: Duration) -> Resul
         "the update would also change {}; do that first, or put it into the update",
         listed(&others, 6)
     ))
+}
+
+/// The packages that apt's plan removes, or installs although they are no `NAME:ARCHITECTURE` of `signed`.
+fn other_changes(plan: &str, signed: &[String]) -> Vec<String> {
+    // `Inst NAME[:ARCHITECTURE] [OLD] (NEW ORIGIN [ARCHITECTURE])`
+    let installs = |line: &str| {
+        let name = line.strip_prefix("Inst ")?.split([' ', ':']).next()?;
+        Some(format!("{name}:{}", line.split_once("])")?.0.rsplit_once('[')?.1))
+    };
+    plan.lines()
+        .filter(|line| ["Inst ", "Remv ", "Purg "].iter().any(|verb| line.starts_with(verb)))
+        .filter(|line| !installs(line).is_some_and(|package| signed.contains(&package)))
+        .filter_map(|line| line.split(' ').nth(1).map(str::to_owned))
+        .collect()
 }
 
 pub(super) fn await_locks(timeout: Duration) -> Result<(), String> {
@@ -140,4 +156,18 @@ pub(super) fn install(installation: &Installation<'_>, side: Side, timeout: Dura
     dpkg.args(["--install", "--auto-deconfigure", "--force-confdef", "--force-confold", "--"]);
     dpkg.args(files(installation, &packages(installation.update())?, side));
     command::succeed(&mut dpkg, timeout, Leftovers::Keep).map(drop).map_err(|why| format!("`dpkg` {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_same_name_in_another_architecture_is_another_package() {
+        let plan = "Remv libx:i386 [1]\nPurg old [1]\nInst libx [1] (2 local-deb [amd64]) [libx:armhf ]\n\
+                    Inst libx:armhf [1] (2 Debian:12/stable [armhf])\nInst data [1] (1:2 local-deb [all])\n\
+                    Conf libx (2 local-deb [amd64])";
+        let signed = ["libx:amd64", "data:all"].map(String::from);
+        assert_eq!(other_changes(plan, &signed), ["libx:i386", "old", "libx:armhf"]);
+    }
 }
