@@ -73,8 +73,8 @@ impl Haproxy {
     }
 
     /// The servers of the node.
-    fn own<'a>(&self, node: &str, all: &'a [Server]) -> Result<Vec<&'a Server>> {
-        let name = self.servers.of(node);
+    fn own<'a>(&self, node: &str, survey: &'a Survey) -> Result<Vec<&'a Server>> {
+        let (name, all) = (self.servers.of(node), &survey.servers);
         if let Some(missing) =
             self.backends.iter().find(|name| all.iter().all(|server| server.backend != **name))
         {
@@ -83,16 +83,16 @@ impl Haproxy {
         let is_own = |server: &&Server| {
             server.name == name && (self.backends.is_empty() || self.backends.contains(&server.backend))
         };
-        let own: Vec<_> = all.iter().filter(is_own).collect();
+        let own: Vec<_> = all.iter().filter(is_own).filter(|server| survey.is_enabled(server)).collect();
         if own.is_empty() { Err(Error::UnknownServer(name.to_owned())) } else { Ok(own) }
     }
 }
 
 impl Balancer for Haproxy {
     fn save(&self, node: &str) -> Result<String> {
-        let all = self.all()?;
+        let survey = self.survey()?;
         let saved: Saved = self
-            .own(node, &all)?
+            .own(node, &survey)?
             .iter()
             .map(|server| (server.path(), (server.admin, server.weight)))
             .collect();
@@ -101,7 +101,7 @@ impl Balancer for Haproxy {
 
     fn drain(&self, node: &str) -> Result<()> {
         let mut survey = self.survey()?;
-        let own = self.own(node, &survey.servers)?;
+        let own = self.own(node, &survey)?;
         if let Some(last) = survey.irreplaceable(&survey.with_trackers(&own)).find(|last| last.serves) {
             return Err(Error::LastServer { node: node.to_owned(), pool: last.backend.clone() });
         }
@@ -111,7 +111,7 @@ impl Balancer for Haproxy {
             ready.iter().try_for_each(|server| self.set(server, Admin::Drain.setting()))?;
             survey = self.survey()?;
         }
-        for server in self.own(node, &survey.servers)? {
+        for server in self.own(node, &survey)? {
             if survey.needs_maintenance(server) {
                 self.set(server, "weight 0")?;
                 self.set(server, Admin::Maint.setting())?;
@@ -125,7 +125,7 @@ impl Balancer for Haproxy {
         let is_idle = |server: &&Server| {
             server.admin != Admin::Ready && !survey.is_sticky(server) && !survey.is_busy(server)
         };
-        Ok(self.own(node, &survey.servers)?.iter().all(is_idle))
+        Ok(self.own(node, &survey)?.iter().all(is_idle))
     }
 
     fn restore(&self, node: &str, saved: &str) -> Result<()> {

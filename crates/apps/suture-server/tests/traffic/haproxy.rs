@@ -169,3 +169,16 @@ fn an_haproxy_that_refuses_or_freezes_or_ends_is_an_error() {
     drop(haproxy);
     assert_fails(balancer.drain("a"), "Connection refused");
 }
+
+#[test]
+fn a_disabled_backend_is_left_alone() {
+    let haproxy = Haproxy::start(&format!("{}{} disabled", pair("web"), pair("former")));
+    for backends in ["", "backends = ['web', 'former']"] {
+        let balancer = open(&(settings(haproxy.socket.display()) + backends));
+        let saved = balancer.save("a").unwrap();
+        balancer.drain("a").unwrap();
+        assert_eq!((haproxy.states()[0].as_str(), balancer.is_idle("a")), ("DRAIN 1", Ok(true)));
+        balancer.restore("a", &saved).unwrap();
+        assert_eq!(haproxy.states(), ["UP 1", "UP 1"]);
+    }
+}

@@ -15,6 +15,11 @@ impl Survey {
         self.activities.get(&server.path()).is_some_and(holds)
     }
 
+    /// The statistics leave out a backend with `disabled`, whose servers take no requests and no commands.
+    pub(super) fn is_enabled(&self, server: &Server) -> bool {
+        self.activities.contains_key(&server.path())
+    }
+
     /// These servers, and all to which HAProxy passes their state on.
     pub(super) fn with_trackers(&self, tracked: &[&Server]) -> Vec<&Server> {
         let paths: Vec<_> = tracked.iter().map(|server| server.path()).collect();
