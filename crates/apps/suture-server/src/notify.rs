@@ -101,6 +101,12 @@ impl Notifier {
             && (self.rollouts.is_empty() || line.rollout.as_ref().is_none_or(is_named))
     }
 
+    /// Sends a message that only shows that the receiver works.
+    pub fn send_test(&self) -> Result<()> {
+        let (kind, text) = ("server.test".to_owned(), "Suture will send its notifications here".to_owned());
+        self.send("", &LogLine { index: 0, at: jiff::Timestamp::now(), kind, rollout: None, text })
+    }
+
     /// Tries once to deliver the line. It blocks, and must not be called inside a tokio runtime.
     pub fn send(&self, fleet: &str, line: &LogLine) -> Result<()> {
         let channel = self.settings.channel();

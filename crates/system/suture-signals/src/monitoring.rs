@@ -64,6 +64,15 @@ struct Alert {
 }
 
 impl Monitoring {
+    /// The `alertname` of Suture's notifications.
+    pub const OWN_ALERT: &str = "Suture";
+
+    /// The URL or path of an Alertmanager, without the path of its API.
+    pub fn alertmanager_base(url: &str) -> &str {
+        let url = url.trim_end_matches('/');
+        url.strip_suffix("/api/v2/alerts").or(url.strip_suffix("/api/v2")).unwrap_or(url)
+    }
+
     /// Checks the base URLs, without connecting.
     pub fn new(prometheus: Option<&str>, alertmanager: Option<&str>) -> Result<Self, Error> {
         let open = |place: &str, base: Option<&str>, path: &str| {
@@ -73,7 +82,7 @@ impl Monitoring {
         };
         Ok(Self {
             prometheus: open("prometheus", prometheus, "api/v1/query")?,
-            alertmanager: open("alertmanager", alertmanager, "api/v2")?,
+            alertmanager: open("alertmanager", alertmanager.map(Self::alertmanager_base), "api/v2")?,
         })
     }
 
@@ -114,6 +123,13 @@ impl Monitoring {
             serde_json::from_str(&body).map_err(|_| "the answer is no list of alerts; check the URL")?;
         // The syntax of the server's own filters differs between its versions.
         alerts.retain(|alert| labels.iter().all(|(key, value)| alert.labels.get(key) == Some(value)));
+        // Otherwise the notification that a stage began would fail the gate of that stage.
+        if !labels.contains_key("alertname") {
+            alerts.retain(|Alert { labels }| {
+                labels.get("alertname").is_none_or(|name| name != Self::OWN_ALERT)
+                    || !labels.contains_key("message")
+            });
+        }
         if alerts.is_empty() {
             has_all_alerts(server)?;
         }

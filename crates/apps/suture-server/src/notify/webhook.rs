@@ -7,12 +7,14 @@ use std::{fmt, iter};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hmac::{Hmac, Mac as _};
 use reqwest::blocking::{Client, ClientBuilder};
-use reqwest::{Certificate, Url, redirect};
+use reqwest::{Certificate, StatusCode, Url, redirect};
 use serde::Deserialize;
 use serde_json::json;
 use sha2::Sha256;
+use suture_signals::Monitoring;
 
 use crate::notify::channel::{Channel, Message, TIMEOUT, read, read_roots};
+use crate::notify::topic::Topic;
 
 type Key = Hmac<Sha256>;
 
@@ -52,11 +54,20 @@ impl Format {
                 json!({ "text": text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"), "mrkdwn": false })
             }
             Self::Alertmanager => {
-                let mut labels = json!({ "alertname": "Suture", "kind": line.kind, "message": message.id() });
+                let (severity, hours) = match Topic::of(&line.kind) {
+                    Some(Topic::Alarms | Topic::Rollbacks) => ("warning", 24),
+                    _ => ("info", 1),
+                };
+                // A message is sent once, and may be late, so its time counts from the delivery.
+                let now = jiff::Timestamp::now();
+                let ends = now + jiff::SignedDuration::from_hours(hours);
+                let mut labels = json!({
+                    "alertname": Monitoring::OWN_ALERT, "kind": line.kind, "message": message.id(), "severity": severity,
+                });
                 if let Some(rollout) = &line.rollout {
                     labels["rollout"] = json!(rollout);
                 }
-                json!([{ "labels": labels, "annotations": { "summary": text } }])
+                json!([{ "labels": labels, "annotations": { "summary": text }, "startsAt": now, "endsAt": ends }])
             }
         }
     }
@@ -72,6 +83,15 @@ impl Webhook {
     fn url(&self) -> Result<Url, String> {
         let url = Url::parse(&self.url).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
         url.ok_or_else(|| "`url` must look like `https://HOST/PATH`".into())
+    }
+
+    /// Where messages are posted. Alertmanager may be given by its base URL, as for gates.
+    fn endpoint(&self) -> Result<Url, String> {
+        let mut url = self.url()?;
+        if self.format == Format::Alertmanager && !url.path().ends_with("/alerts") {
+            url.set_path(&format!("{}/api/v2/alerts", Monitoring::alertmanager_base(url.path())));
+        }
+        Ok(url)
     }
 
     fn keys(&self) -> Result<Vec<Key>, String> {
@@ -124,13 +144,21 @@ impl Channel for Webhook {
         let signed = format!("{id}.{now}.{body}");
         let signatures: Vec<_> = self.keys()?.into_iter().map(|key| signature(key, &signed)).collect();
         let client = self.client()?.build().map_err(cause)?;
-        let request = client
-            .post(self.url()?)
-            .header("content-type", "application/json")
-            .header("webhook-id", id)
-            .header("webhook-timestamp", now)
-            .header("webhook-signature", signatures.join(" "));
-        let status = request.body(body).send().map_err(cause)?.status();
+        let post = |url: &Url| {
+            let request = client
+                .post(url.clone())
+                .header("content-type", "application/json")
+                .header("webhook-id", &id)
+                .header("webhook-timestamp", now)
+                .header("webhook-signature", signatures.join(" "));
+            request.body(body.clone()).send().map(|answer| answer.status()).map_err(cause)
+        };
+        let (endpoint, given) = (self.endpoint()?, self.url()?);
+        let status = match post(&endpoint)? {
+            // A proxy may take alerts at a path of its own.
+            StatusCode::NOT_FOUND if endpoint != given && given.path() != "/" => post(&given)?,
+            status => status,
+        };
         if status.is_success() { Ok(()) } else { Err(format!("it answered {status}")) }
     }
 }

@@ -30,7 +30,10 @@ fn alertmanager_lists_a_message_as_an_alert() {
         (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
     std::fs::write(here.path().join("conf"), "route: {receiver: none}\nreceivers: [{name: none}]").unwrap();
     let (url, began) = (format!("http://{address}/api/v2/alerts"), Instant::now());
-    let notifier = open(&format!("kind = 'webhook'\nformat = 'alertmanager'\nurl = '{url}'")).unwrap();
+    let at = |path: &str| {
+        open(&format!("kind = 'webhook'\nformat = 'alertmanager'\nurl = 'http://{address}{path}'")).unwrap()
+    };
+    let notifier = at("/api/v2/alerts");
     let mut server = Command::new("prometheus-alertmanager");
     server.args([
         "--config.file=conf",
@@ -46,8 +49,14 @@ fn alertmanager_lists_a_message_as_an_alert() {
         .no_proxy()
         .build()
         .and_then(|client| client.get(url).send()?.json::<Value>());
+    let delivered =
+        ["", "/", "/api/v2", "/api/v2/alerts/", "/wrong"].map(|path| at(path).send_test().is_ok());
     server.kill().and_then(|()| server.wait()).unwrap();
     let alert = &alerts.unwrap()[0];
+    assert_eq!(delivered, [true, true, true, true, false]);
+    let time = |key: &str| alert[key].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();
+    assert!(time("endsAt").duration_since(time("startsAt")).as_mins() > 5, "{alert}");
+    assert_eq!(alert["labels"]["severity"], "info");
     assert_eq!(
         [&alert["labels"]["kind"], &alert["annotations"]["summary"]],
         ["operator.propose", "<!channel> & more"]

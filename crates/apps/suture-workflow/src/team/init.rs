@@ -106,6 +106,7 @@ impl Founding<'_> {
                 .help("each needs a key and a name of their own; see --me and --reviewer NAME=FILE")
         })?;
         let created = self.server(stage.path(), &root)?;
+        self.test_receivers(voice)?;
         let invitation = Invitation {
             server: created.url.clone(),
             ca: files::read_text(&created.ca, "the CA certificate")?,
@@ -142,6 +143,23 @@ impl Founding<'_> {
             node_line: member.login.join_line(Some((secret, [].into())))?,
             person_line: member.login.join_line(None)?,
         })
+    }
+
+    /// A signed webhook gets no test, because its receiver can't know the new secret yet.
+    fn test_receivers(&self, voice: &dyn Voice) -> Result<(), Failure> {
+        for (format, url) in self.notify.iter().filter(|(format, _)| format != "standard") {
+            voice.step(&format!("sending a test message to {format}"));
+            let failed = |why: &dyn std::fmt::Display| {
+                Failure::usage(format!("the test message to {format} was not delivered"))
+                    .why(why)
+                    .help("no fleet was created; correct the URL of --notify, or leave that option out")
+            };
+            let keys = serde_json::json!({ "kind": "webhook", "format": format, "url": url });
+            let settings: suture_server::notify::Settings =
+                serde_json::from_value(keys).map_err(|error| failed(&error))?;
+            settings.open().and_then(|notifier| notifier.send_test()).map_err(|error| failed(&error))?;
+        }
+        Ok(())
     }
 
     fn server(&self, stage: &Path, root: &str) -> Result<suture_server::Created, Failure> {

@@ -187,6 +187,15 @@ fn an_alertmanager_that_has_run_for_long_knows_that_nothing_fires() {
 }
 
 #[test]
+fn notifications_of_suture_count_only_for_a_gate_that_names_them() {
+    let alerts = json!([{ "labels": { "alertname": "Suture", "message": "m" } }, { "labels": { "alertname": "Real" } }]);
+    let monitoring = Monitoring::new(None, Some(&serve(vec![alerts.to_string()]))).unwrap();
+    assert_eq!(monitoring.ask(&Query::Alerts([].into())).unwrap(), [("Real".into(), 1.0)]);
+    let named = Query::Alerts([("alertname".into(), "Suture".into())].into());
+    assert_eq!(monitoring.ask(&named).unwrap(), [("Suture{message=\"m\"}".into(), 1.0)]);
+}
+
+#[test]
 fn a_partial_answer_is_no_answer() {
     for (more, is_whole) in [
         (r#""warnings":["remote_read: connection refused"]"#, false),
