@@ -46,6 +46,7 @@ pub(crate) struct Outbox {
     /// Nothing is reported until these are known.
     pub(crate) patches: Option<Vec<PatchReport>>,
     pub(crate) groups: Vec<Membership>,
+    pub(crate) consensus: BTreeMap<String, bool>,
     pub(crate) processes: Vec<ProcessGroup>,
     pub(crate) audit: Option<MemoryAudit>,
     pub(crate) files: Vec<Files>,

@@ -254,6 +254,7 @@ export type SignalKind = "unknown" | "gauge" | "counts" | {
 };
 
 export type Sources = {
+  consensus?: Record<string, boolean>;
   groups: Array<string>;
   is_complete: boolean;
   nodes: Array<string>;

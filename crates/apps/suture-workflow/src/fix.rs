@@ -248,7 +248,7 @@ impl Request<'_> {
             return Finding { fates, ..finding };
         }
         let member =
-            finding.daemons().into_iter().find(|own| !self.members && !daemons::groups(own).is_empty());
+            finding.daemons().into_iter().find(|own| !self.members && daemons::is_member(own, running));
         let grouped = member.map(|own| {
             format!("{} may be in a consensus group, whose margin only `suture propose` keeps; --members patches it anyway", own.name)
         });

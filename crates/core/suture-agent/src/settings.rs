@@ -4,6 +4,7 @@ mod fleet;
 mod group;
 mod update;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -92,6 +93,8 @@ pub struct PatchRule {
     pub startup: Duration,
     /// Whether the patch is applied although checks fail without it.
     pub rescue: bool,
+    /// Whether its processes are members of a consensus group, if the settings say so.
+    consensus: Option<bool>,
     /// The health checks that run during probation.
     pub checks: Vec<Check>,
     /// How the data of these processes is saved before a patch, in a fleet.
@@ -197,6 +200,7 @@ struct Patch {
     startup: Option<toml::Spanned<String>>,
     #[serde(default)]
     rescue: bool,
+    consensus: Option<bool>,
     #[serde(default)]
     check: Vec<toml::Spanned<CheckTable>>,
     checkpoint: Option<toml::Spanned<fleet::CheckpointTable>>,
@@ -214,6 +218,7 @@ impl Patch {
             probation: None,
             startup: None,
             rescue: false,
+            consensus: None,
             check: Vec::new(),
             checkpoint: None,
             update: None,
@@ -323,6 +328,7 @@ impl Settings {
                 probation: span(patch.probation.as_ref(), PROBATION)?,
                 startup: span(patch.startup.as_ref(), STARTUP)?,
                 rescue: patch.rescue,
+                consensus: patch.consensus,
                 checks: patch.check.iter().map(check).collect::<Result<_, _>>()?,
             })
         };
@@ -343,6 +349,18 @@ impl Settings {
 }
 
 impl Settings {
+    /// The `consensus` of the rules, by process name, unit, or `*` for all. If two rules differ, `true` counts.
+    pub fn consensus(&self) -> BTreeMap<String, bool> {
+        let mut stated = BTreeMap::new();
+        for (rule, is_member) in self.patches.iter().filter_map(|rule| Some((rule, rule.consensus?))) {
+            let all = (!rule.names_processes()).then(|| "*".to_owned());
+            for name in rule.names.iter().chain(&rule.units).cloned().chain(all) {
+                *stated.entry(name).or_default() |= is_member;
+            }
+        }
+        stated
+    }
+
     /// The first rule that is about this bundle in this process.
     pub(crate) fn rule(&self, bundle: &Bundle, process: &Process) -> Option<&PatchRule> {
         self.patches.iter().find(|rule| rule.names_bundle(bundle) && rule.is_for(process))

@@ -3,6 +3,8 @@
 //! The server names bundles and states, never commands, paths or addresses. Those come from the
 //! node's own settings, so a stolen server can't make a node run anything.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use suture_rollout::{Activation, Generation, Membership, Observed, Order, Point, Standing, Term};
 use utoipa::ToSchema;
@@ -137,6 +139,9 @@ pub struct NodeReport {
     /// One for each `[[group]]` of the node's settings.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<Membership>,
+    /// The `consensus` keys of the node's settings, by process name or unit.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub consensus: BTreeMap<String, bool>,
     /// The names of all signals of the node's settings, also of those that can't be measured now.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub signals: Vec<String>,

@@ -156,6 +156,9 @@ pub(crate) fn trim(report: &mut NodeReport) {
         listing.instances.iter_mut().for_each(|instance| trim_group(&mut instance.processes));
     }
     trim_groups(&mut report.groups);
+    let stated = std::mem::take(&mut report.consensus).into_iter();
+    report.consensus =
+        stated.filter(|(name, _)| name.len() <= GROUP_NAME_BYTES_MAX).take(PEERS_MAX).collect();
     if let Some(audit) = &mut report.audit {
         clip_all(&mut audit.drift);
         clip_all(&mut audit.unchecked);

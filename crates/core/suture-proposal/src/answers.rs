@@ -12,6 +12,8 @@ use crate::update::Update;
 
 const DERIVED: &str = "Derived: ";
 const ASSUMED: &str = "Assumed: ";
+/// How the answer about the worst case begins if a program is not recognised.
+pub(crate) const UNKNOWN_CLASS: &str = "the consensus class is unknown";
 
 /// What the author adds to an update.
 #[derive(Debug, Clone, Copy, Default)]
@@ -22,6 +24,8 @@ pub struct Authorship<'a> {
     pub risk: Option<&'a str>,
     /// Whether a member of a consensus group runs the program.
     pub in_group: bool,
+    /// The programs that may or may not be members of one.
+    pub unrecognised: &'a [String],
     /// The plan. One machine has none.
     pub plan: Option<&'a Plan>,
 }
@@ -41,6 +45,17 @@ pub fn is_answer(text: &str) -> bool {
 pub(crate) fn basis(answer: &str) -> (Basis, &str) {
     let marked = |mark, basis| answer.strip_prefix(mark).map(|text| (basis, text));
     marked(DERIVED, Basis::Derived).or(marked(ASSUMED, Basis::Assumed)).unwrap_or((Basis::Answered, answer))
+}
+
+fn worst_case(unrecognised: &[String]) -> String {
+    if unrecognised.is_empty() {
+        return "the service fails where it is patched, until the patch is taken back".to_owned();
+    }
+    format!(
+        "{UNKNOWN_CLASS} for {}: Suture doesn't recognise the program, and no operator has set `consensus` in \
+         agent.toml. If it is a member without a [[group]], the rollout can cost its group the quorum",
+        suture_text::page::listed(unrecognised, 8)
+    )
 }
 
 pub(crate) fn derive(update: &Update, authorship: Authorship<'_>) -> Answers {
@@ -83,7 +98,7 @@ pub(crate) fn derive(update: &Update, authorship: Authorship<'_>) -> Answers {
             assessment: authorship
                 .risk
                 .map_or_else(|| assumed("no more than with an upgrade to this version"), str::to_owned),
-            worst_case: assumed("the service fails where it is patched, until the patch is taken back"),
+            worst_case: assumed(&worst_case(authorship.unrecognised)),
             without_patch: derived("the published vulnerabilities stay open"),
             consensus: assumed("members with and without the update agree, as in a rolling upgrade"),
             live_data: derived("as the deltas list it"),

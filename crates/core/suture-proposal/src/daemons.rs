@@ -6,22 +6,89 @@ use core::net::SocketAddr;
 use std::collections::BTreeSet;
 
 use suture_fleet_api::proposal::plain;
+use suture_fleet_api::software::Service;
 use toml::{Table, Value};
+
+use crate::consensus;
 
 /// How the name of a signal ends that only connects to a port.
 pub(crate) const PROBE: &str = "_port";
 /// They log each connection that says nothing, or ban its sender.
 const UNPROBED: [&str; 5] = ["sshd", "mariadbd", "mysqld", "exim4", "master"];
+/// The default ports of etcd's clients, NATS's monitoring and CometBFT's RPC.
+const USUAL_PORTS: [u16; 3] = [2379, 8222, 26657];
 
 /// The processes of a machine that have one name.
 #[derive(Debug, Clone, Default)]
 pub struct Daemon {
     /// That name.
     pub name: String,
-    /// The words of their command lines.
-    pub arguments: Vec<String>,
+    /// Each of them may be a member of another group.
+    pub processes: Vec<Process>,
     /// The addresses at which this machine reaches them by TCP, the lowest port first.
     pub addresses: Vec<SocketAddr>,
+    /// The consensus libraries that they link.
+    pub libraries: BTreeSet<String>,
+}
+
+/// One process of a daemon.
+#[derive(Debug, Clone, Default)]
+pub struct Process {
+    /// The words of its command line.
+    pub arguments: Vec<String>,
+    /// Its working directory.
+    pub directory: String,
+    /// Its part of the daemon's addresses.
+    pub addresses: Vec<SocketAddr>,
+}
+
+/// What the start of a process says about its group.
+#[derive(Debug, PartialEq)]
+pub enum Guess {
+    /// Its program has no preset.
+    NoPreset,
+    /// It was started without a group.
+    Standalone,
+    /// One of these `[[group]]` tables may reach it. That of a sentinel still lacks its `master`.
+    Tables(Vec<Table>),
+}
+
+fn at_each(addresses: &[SocketAddr], name: &str, preset: &str, (key, path): (&str, &str)) -> Vec<Table> {
+    let scheme = if key == "url" { "http://" } else { "" };
+    let at =
+        |address| table([("name", name), ("preset", preset), (key, &format!("{scheme}{address}{path}"))]);
+    addresses.iter().map(at).collect()
+}
+
+impl Process {
+    /// A server in Java is known by its main class, which the path of its settings follows.
+    fn java_group(&self) -> Guess {
+        let after = |class: &str| {
+            let is_class = |word: &String| {
+                word.strip_suffix(class).is_some_and(|package| {
+                    package.is_empty() || package.ends_with('.') && !package.starts_with('-')
+                })
+            };
+            Some(&self.arguments[self.arguments.iter().position(is_class)? + 1..])
+        };
+        let by_file = |preset, file: &str| {
+            let file = if file.starts_with('/') {
+                file.to_owned()
+            } else {
+                format!("{}/{file}", self.directory.trim_end_matches('/'))
+            };
+            Guess::Tables(vec![table([("name", preset), ("preset", preset), ("file", &file)])])
+        };
+        match (after("QuorumPeerMain"), after("kafka.Kafka")) {
+            // A port and a directory take the place of the settings.
+            (Some([port, _, ..]), _) if port.parse::<u16>().is_ok() => Guess::Standalone,
+            (Some([file, ..]), _) => by_file("zookeeper", file),
+            (_, Some([file, ..])) => by_file("kraft", file),
+            (None, None) if after("ZooKeeperServerMain").is_some() => Guess::Standalone,
+            (None, None) => Guess::NoPreset,
+            _ => Guess::Tables(Vec::new()),
+        }
+    }
 }
 
 fn table<const N: usize>(keys: [(&str, &str); N]) -> Table {
@@ -37,10 +104,10 @@ impl Daemon {
     /// Lists of `[[signal]]`.
     pub fn signals(&self) -> Vec<Vec<Table>> {
         let name = format!("{:.24}", plain(&self.name));
-        let each = |key, form| self.at_each_address(&name, form, key);
+        let each = |key, form| at_each(&self.addresses, &name, form, key);
         let own = match self.name.as_str() {
             "redis-server" | "valkey-server" => each(("address", ""), "redis"),
-            "cometbft" => each(("url", "/metrics"), "cometbft"),
+            _ if self.is_cometbft() => each(("url", "/metrics"), "cometbft"),
             "nginx" => {
                 vec![table([("name", &name), ("preset", "nginx"), ("log", "/var/log/nginx/access.log")])]
             }
@@ -51,44 +118,49 @@ impl Daemon {
         vec![Vec::from_iter(probe), own]
     }
 
-    /// Lists of `[[group]]`, one for each kind of group that it may be in.
-    pub fn groups(&self) -> Vec<Vec<Table>> {
-        let has = |text: &str| self.arguments.iter().any(|word| word.contains(text));
-        let by_url = |preset| self.at_each_address(preset, preset, ("url", ""));
-        let by_file = |preset, ending: &str| -> Vec<Table> {
-            let files = self.arguments.iter().filter(|word| word.starts_with('/') && word.ends_with(ending));
-            files.map(|file| table([("name", preset), ("preset", preset), ("file", file)])).collect()
+    /// Adds the consensus libraries of those services that have its name.
+    #[must_use]
+    pub fn linking<'a>(mut self, services: impl IntoIterator<Item = &'a Service>) -> Self {
+        let is_named = |service: &&Service| {
+            service.name == self.name
+                || service.files.first().is_some_and(|program| program.name() == self.name)
         };
-        match self.name.as_str() {
-            "etcd" => vec![by_url("etcd")],
-            "cometbft" => vec![by_url("cometbft")],
-            // A server in a cluster has a second port, for its routes.
-            "nats-server" if self.addresses.len() > 1 => vec![by_url("nats")],
-            "corosync" => vec![vec![table([("name", "corosync"), ("preset", "corosync")])]],
-            "redis-server" | "valkey-server" if has("[cluster]") => {
-                vec![self.at_each_address("redis-cluster", "redis-cluster", ("address", ""))]
-            }
-            "java" => {
-                let kinds =
-                    [("QuorumPeerMain", "zookeeper", ".cfg"), ("kafka.Kafka", "kraft", ".properties")];
-                kinds
-                    .into_iter()
-                    .filter(|(class, ..)| has(class))
-                    .map(|(_, preset, ending)| by_file(preset, ending))
-                    .collect()
-            }
-            _ => Vec::new(),
-        }
+        self.libraries
+            .extend(services.into_iter().filter(is_named).flat_map(consensus::libraries).map(str::to_owned));
+        self
     }
 
-    fn at_each_address(&self, name: &str, preset: &str, (key, path): (&str, &str)) -> Vec<Table> {
-        let scheme = if key == "url" { "http://" } else { "" };
-        self.addresses
-            .iter()
-            .map(|address| {
-                table([("name", name), ("preset", preset), (key, &format!("{scheme}{address}{path}"))])
-            })
-            .collect()
+    fn is_cometbft(&self) -> bool {
+        self.libraries.iter().chain([&self.name]).any(|name| consensus::is_cometbft(name))
+    }
+
+    /// How one of its processes may be asked about its group.
+    pub fn group(&self, process: &Process) -> Guess {
+        let has = |text: &str| process.arguments.iter().any(|word| word.contains(text));
+        let word = |index: usize| process.arguments.get(index).map_or("", String::as_str);
+        let at = |preset, key| {
+            // If no port answers, the first one is written to the settings.
+            let mut addresses = process.addresses.clone();
+            addresses.sort_by_key(|address| !USUAL_PORTS.contains(&address.port()));
+            Guess::Tables(at_each(&addresses, preset, preset, (key, "")))
+        };
+        match self.name.replace("valkey", "redis").as_str() {
+            "etcd" if ["gateway", "grpc-proxy"].contains(&word(1)) => Guess::Standalone,
+            "etcd" => at("etcd", "url"),
+            // A server in a cluster has a second port, for its routes.
+            "nats-server" if process.addresses.len() == 1 => Guess::Standalone,
+            "nats-server" => at("nats", "url"),
+            "corosync" => Guess::Tables(vec![table([("name", "corosync"), ("preset", "corosync")])]),
+            "redis-sentinel" => at("redis-sentinel", "address"),
+            "redis-server" if has("[sentinel]") || has("--sentinel") => at("redis-sentinel", "address"),
+            "redis-server" if has("[cluster]") => at("redis-cluster", "address"),
+            // Redis has replaced its command line with a title, which would name those modes.
+            "redis-server" if word(0).contains(':') => Guess::Standalone,
+            _ if self.is_cometbft() => at("cometbft", "url"),
+            // A start script may have the main class among its arguments too.
+            name if name == "java" || word(0).ends_with("java") => process.java_group(),
+            _ => Guess::NoPreset,
+        }
     }
 }
 

@@ -11,6 +11,7 @@
 pub mod advisories;
 mod answers;
 pub mod bundle;
+pub mod consensus;
 pub mod daemons;
 pub mod invitation;
 pub mod marks;

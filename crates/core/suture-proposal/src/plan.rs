@@ -11,6 +11,7 @@ use suture_fleet_api::view::{SignalKind, Sources};
 use suture_rollout::Action;
 use toml::{Table, Value};
 
+use crate::consensus::{self, Role};
 use crate::update::Update;
 
 /// So many times today's use of a resource, plus the slack, holds the rollout.
@@ -27,13 +28,15 @@ pub struct Nodes<'a> {
     usage: BTreeMap<&'a String, u64>,
     /// The signals without requests on one of them.
     idle: Vec<&'a String>,
+    /// The services that get the update, with their roles on these nodes.
+    roles: Vec<(&'a str, Role)>,
 }
 
 impl<'a> Nodes<'a> {
     /// The nodes that lack an update.
     pub fn of(update: &Update, software: &'a SoftwareView, sources: &'a [Sources]) -> Self {
         let concerned = software.services.iter().filter(|own| update.concerns(&own.service));
-        let names: BTreeSet<_> = concerned.flat_map(|own| &own.nodes).collect();
+        let names: BTreeSet<_> = concerned.clone().flat_map(|own| &own.nodes).collect();
         let has_one = |nodes: &[String]| nodes.iter().any(|node| names.contains(node));
         let (mut sums, mut usage) = (BTreeMap::<_, u64>::new(), BTreeMap::new());
         for own in &software.services {
@@ -50,12 +53,20 @@ impl<'a> Nodes<'a> {
             sources: sources.iter().filter(|own| has_one(&own.nodes)).collect(),
             usage,
             idle: idle.collect(),
+            roles: concerned.flat_map(|view| consensus::roles(view, sources)).collect(),
         }
     }
 
     /// Whether one of them is a member of a consensus group.
     pub fn in_group(&self) -> bool {
         self.sources.iter().any(|own| !own.groups.is_empty())
+            || self.roles.iter().any(|(_, role)| *role == Role::Member)
+    }
+
+    /// The programs that may or may not be members of a consensus group.
+    pub fn unrecognised(&self) -> Vec<String> {
+        let unknown = self.roles.iter().filter(|(_, role)| *role == Role::Unknown);
+        Vec::from_iter(unknown.map(|(name, _)| (*name).to_owned()).collect::<BTreeSet<_>>())
     }
 }
 

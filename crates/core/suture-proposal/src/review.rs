@@ -6,7 +6,7 @@ use suture_fleet_api::proposal::Basis::{self, Assumed, Derived};
 use suture_fleet_api::proposal::{ReviewPage, ReviewRow, ReviewSection};
 use suture_trust::{Digest, Predicate, Statement, TrustRoot};
 
-use crate::answers::basis;
+use crate::answers::{UNKNOWN_CLASS, basis};
 use crate::bundle::{Opened, Record};
 use crate::plan::Plan;
 use crate::update::{Fate, Target};
@@ -144,8 +144,12 @@ fn confirmed(answers: &Answers) -> Rows {
         let (basis, text) = basis(answer);
         (basis, format!("{subject}: {text}"))
     };
+    let class = match basis(&answers.risk.worst_case).1 {
+        doubt if doubt.starts_with(UNKNOWN_CLASS) => format!("{doubt}. By approving, you confirm {class}"),
+        _ => format!("the consensus class is {class}"),
+    };
     vec![
-        (Assumed, format!("the consensus class is {class}")),
+        (Assumed, class),
         (
             Assumed,
             format!(

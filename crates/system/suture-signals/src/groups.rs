@@ -55,7 +55,7 @@ pub fn check(group: &GroupSettings) -> Result<(), Error> {
 /// Whether a server has other members beside it. The error says why it can't be asked.
 pub fn has_peers(group: &GroupSettings) -> Result<bool, String> {
     match discover(group) {
-        Err(why) if [zookeeper::ALONE, nats::ALONE].contains(&why.as_str()) => Ok(false),
+        Err(why) if [zookeeper::ALONE, nats::ALONE, kraft::ALONE].contains(&why.as_str()) => Ok(false),
         answer => answer.map(|own| own.peers.len() > 1),
     }
 }

@@ -196,6 +196,7 @@ impl Driver {
             processes: fleet.member.processes(&self.agent),
             patches: fleet.member.report(&self.agent),
             groups: fleet.member.groups(),
+            consensus: self.settings.consensus(),
             audit: fleet.audit.clone(),
             files: fleet.member.assignments().files(),
             pids: self.agent.service_processes(self.begun.elapsed()),

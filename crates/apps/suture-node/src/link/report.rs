@@ -162,6 +162,7 @@ impl Reporter<'_> {
         let report = NodeReport {
             patches: shared.outbox.patches.clone()?,
             groups: shared.outbox.groups.clone(),
+            consensus: shared.outbox.consensus.clone(),
             signals: Sampler::names(&shared.outbox.signals),
             processes: Some(shared.outbox.processes.clone()),
             software: software.as_ref().map(|list| list.services.clone()),

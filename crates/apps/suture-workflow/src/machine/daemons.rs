@@ -2,14 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::time::Duration;
 
 use suture_agent::Settings;
-use suture_host::software;
+use suture_host::software::{self, Running};
 use suture_os::sockets::{Protocol, listening};
-use suture_proposal::daemons::{Daemon, written};
+use suture_proposal::consensus::Role;
+use suture_proposal::daemons::{Daemon, Guess, Process, written};
 use suture_proposal::invitation::Invitation;
 use suture_signals::{Sampler, groups};
 use toml::Table;
+
+/// More processes with one name are workers that share their ports.
+const INSTANCES_MAX: usize = 64;
 
 /// The processes by their names, without those of Suture and of the kernel.
 pub(crate) fn by_name(pids: &[i32]) -> BTreeMap<String, Vec<i32>> {
@@ -32,12 +37,24 @@ pub(crate) fn describe(name: &str, pids: &[i32]) -> Daemon {
     let network = |process: &str| fs::read_link(format!("/proc/{process}/ns/net")).ok();
     let reached: Vec<_> =
         pids.iter().copied().filter(|pid| network(&pid.to_string()) == network("self")).collect();
-    let lines: String =
-        pids.iter().flat_map(|pid| fs::read_to_string(format!("/proc/{pid}/cmdline"))).collect();
+    let addresses = listening(&reached, Protocol::Tcp);
+    let process = |pid: &i32| {
+        let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        Process {
+            arguments: String::from_utf8_lossy(&line).split_terminator('\0').map(str::to_owned).collect(),
+            directory: fs::read_link(format!("/proc/{pid}/cwd")).unwrap_or_default().display().to_string(),
+            addresses: match reached.contains(pid) {
+                true if reached.len() > INSTANCES_MAX => addresses.clone(),
+                true => listening(&[*pid], Protocol::Tcp),
+                false => Vec::new(),
+            },
+        }
+    };
     Daemon {
         name: name.to_owned(),
-        arguments: lines.split('\0').map(str::to_owned).collect(),
-        addresses: listening(&reached, Protocol::Tcp),
+        processes: pids.iter().map(process).collect(),
+        addresses,
+        ..Daemon::default()
     }
 }
 
@@ -58,22 +75,73 @@ impl Group {
     }
 }
 
-pub(crate) fn groups(daemon: &Daemon) -> Vec<Group> {
-    let of_kind = |guesses: Vec<Table>| {
-        let mut first = None;
-        for table in guesses {
-            match settings("group", &table).and_then(|own| groups::has_peers(&own.groups[0])) {
-                Ok(has_peers) => return has_peers.then_some(Group { table, problem: None }),
-                Err(why) => _ = first.get_or_insert(Group { table, problem: Some(why) }),
+/// The groups of a daemon.
+pub(crate) struct Groups {
+    pub(crate) role: Role,
+    /// A member has none if no preset reaches it.
+    pub(crate) found: Vec<Group>,
+}
+
+impl Groups {
+    /// Whether nothing shows that the daemon is a member, with or without a preset.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.role != Role::Member
+    }
+}
+
+/// Asks each process of a daemon about its groups.
+pub(crate) fn groups(daemon: &Daemon) -> Groups {
+    let (mut roles, mut found) = (Vec::new(), Vec::<Group>::new());
+    for process in &daemon.processes {
+        roles.push(match daemon.group(process) {
+            Guess::NoPreset => Role::of_program(&daemon.name, !daemon.libraries.is_empty()),
+            Guess::Standalone => Role::Local,
+            Guess::Tables(tables) => {
+                let lists = for_each_master(tables);
+                let is_unreached = lists.iter().all(Vec::is_empty);
+                let mut groups: Vec<_> = lists.into_iter().filter_map(first_answer).collect();
+                let role = if is_unreached || !groups.is_empty() { Role::Member } else { Role::Local };
+                groups.retain(|group| found.iter().all(|known| known.table != group.table));
+                found.extend(groups);
+                role
             }
+        });
+    }
+    let role =
+        [Role::Member, Role::Unknown].into_iter().find(|role| roles.contains(role)).unwrap_or(Role::Local);
+    Groups { role, found }
+}
+
+/// Whether a daemon may be a member of a consensus group, with or without a preset.
+pub(crate) fn is_member(daemon: &Daemon, running: &[Running]) -> bool {
+    !groups(&daemon.clone().linking(running.iter().map(|running| &running.service))).is_empty()
+}
+
+/// One list of guesses for each group. Only a sentinel is in several.
+fn for_each_master(guesses: Vec<Table>) -> Vec<Vec<Table>> {
+    if guesses.first().is_none_or(|table| table["preset"].as_str() != Some("redis-sentinel")) {
+        return vec![guesses];
+    }
+    let lists = guesses.iter().find_map(|table| {
+        let masters = groups::redis_sentinel::masters(table["address"].as_str()?, Duration::from_secs(2));
+        let with = |master: String| {
+            vec![table.clone().into_iter().chain([("master".to_owned(), master.into())]).collect()]
+        };
+        Some(masters.ok()?.into_iter().map(with).collect())
+    });
+    lists.unwrap_or_default()
+}
+
+/// The first guess that answers, or else the first of all. `None` if the server says that it is alone.
+fn first_answer(guesses: Vec<Table>) -> Option<Group> {
+    let mut first = None;
+    for table in guesses {
+        match settings("group", &table).and_then(|settings| groups::has_peers(&settings.groups[0])) {
+            Ok(has_peers) => return has_peers.then_some(Group { table, problem: None }),
+            Err(why) => _ = first.get_or_insert(Group { table, problem: Some(why) }),
         }
-        let table = Table::from_iter([("name".to_owned(), daemon.name.as_str().into())]);
-        first.or(Some(Group {
-            table,
-            problem: Some("it is not reached from this machine's network".to_owned()),
-        }))
-    };
-    daemon.groups().into_iter().filter_map(of_kind).collect()
+    }
+    first
 }
 
 /// The signals that can be measured now.
@@ -94,7 +162,7 @@ fn settings(key: &str, table: &Table) -> Result<Settings, String> {
     parsed(&written(key, std::slice::from_ref(table)))
 }
 
-fn parsed(tables: &str) -> Result<Settings, String> {
+pub(crate) fn parsed(tables: &str) -> Result<Settings, String> {
     Settings::parse(&format!("version = 1\n[server]\nurls = [\"https://localhost\"]\nca = \"/\"\n{tables}"))
         .map_err(|error| error.what)
 }

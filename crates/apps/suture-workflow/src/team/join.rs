@@ -1,13 +1,16 @@
 //! `suture join`: makes this machine a node, or logs a person in.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
-use suture_host::{Failure, files, processes};
+use suture_host::{Failure, files, processes, software};
 use suture_node::{DEFAULT_SETTINGS, DEFAULT_STATE, StateDirectory};
-use suture_proposal::daemons::{rule, written};
+use suture_proposal::consensus::Role;
+use suture_proposal::daemons::{Daemon, rule, written};
 use suture_proposal::invitation::Invitation;
+use suture_text::page::listed;
 use suture_transport::{Endpoint, OperatorClient};
 use suture_trust::{Digest, TrustRoot};
 use toml::{Table, Value};
@@ -15,6 +18,7 @@ use toml::{Table, Value};
 use super::login::{self, Login};
 use super::member::Member;
 use crate::Voice;
+use crate::machine::daemons::{Group, Groups};
 use crate::machine::units::AGENT;
 use crate::machine::{daemons, require_root, wait, write};
 
@@ -46,7 +50,12 @@ pub struct Recognised {
     pub signals: Vec<String>,
     /// Its consensus groups.
     pub groups: Vec<String>,
+    /// Whether it is a member of a consensus group, if that is known.
+    pub consensus: Option<bool>,
 }
+
+/// Asks which of these daemons are members of a consensus group. `None` leaves that unknown.
+pub type Question<'a> = &'a dyn Fn(&[String]) -> Option<Vec<String>>;
 
 /// Reads a token.
 pub fn invitation(token: &str) -> Result<Invitation, Failure> {
@@ -94,10 +103,16 @@ pub fn as_node(
     invitation: &Invitation,
     names: &[String],
     is_dry: bool,
+    ask: Question<'_>,
     voice: &dyn Voice,
 ) -> Result<Joined, Failure> {
     require_root("join")?;
-    let (daemons, tables) = recognise(invitation, names, voice)?;
+    let (daemons, tables) = recognise(invitation, names, ask, voice)?;
+    daemons::parsed(&tables).map_err(|why| {
+        Failure::usage("the agent can't look after all of these daemons")
+            .why(&why)
+            .help("choose some with --daemon")
+    })?;
     let body = format!(
         "version = 1\ntrust = \"{TRUST}\"\nlist_software = true\n\n[server]\nurls = [{}]\nca = \"/etc/suture/ca.pem\"\ntoken_file = \"/etc/suture/token\"\n{tables}",
         Value::from(invitation.server.as_str())
@@ -156,9 +171,54 @@ fn require_unedited() -> Result<(), Failure> {
         .help("move it away, or take over what `suture join --dry-run` prints"))
 }
 
+/// The `consensus` keys of an earlier `join`, and the answer to one question about the other `unknown` daemons.
+fn answers(mut unknown: Vec<String>, ask: Question<'_>, voice: &dyn Voice) -> BTreeMap<String, bool> {
+    let text = files::read_text(Path::new(DEFAULT_SETTINGS), "the settings").unwrap_or_default();
+    let mut answers =
+        suture_agent::Settings::parse(&text).map(|earlier| earlier.consensus()).unwrap_or_default();
+    unknown.retain(|name| !answers.contains_key(name));
+    if unknown.is_empty() {
+        return answers;
+    }
+    match ask(&unknown) {
+        Some(members) => answers.extend(unknown.iter().map(|name| (name.clone(), members.contains(name)))),
+        None => voice.note(&format!(
+            "reviewers will be told that the consensus class of {} is unknown; to state it, set `consensus` to true or false in each [[patch]] of {DEFAULT_SETTINGS}",
+            listed(&unknown, 12)
+        )),
+    }
+    answers
+}
+
+/// The `[[group]]` tables of a member.
+fn group_tables(
+    daemon: &Daemon,
+    groups: Vec<Group>,
+    invitation: &Invitation,
+    voice: &dyn Voice,
+) -> Vec<Table> {
+    let name = &daemon.name;
+    if groups.is_empty() {
+        let evidence =
+            daemon.libraries.first().map(|library| format!(" (it links {library})")).unwrap_or_default();
+        voice.note(&format!("{name} counts as a member of a consensus group{evidence}, but no preset reaches it; its rollouts need a [[group]] in {DEFAULT_SETTINGS} or in their plan. If it runs alone, set `consensus = false` in its [[patch]]"));
+    }
+    let table = |mut group: Group| {
+        if let Some(why) = &group.problem {
+            voice.note(&format!("{name} can't be asked about its group, and rollouts wait until its [[group]] in {DEFAULT_SETTINGS} is right: {why}"));
+        }
+        if group.identify(invitation).is_err() {
+            voice.note(&format!("the group of {name} can't be identified; give it the same `name` on all its nodes in {DEFAULT_SETTINGS}"));
+        }
+        group.table
+    };
+    groups.into_iter().map(table).collect()
+}
+
 fn recognise(
     invitation: &Invitation,
     names: &[String],
+    ask: Question<'_>,
     voice: &dyn Voice,
 ) -> Result<(Vec<Recognised>, String), Failure> {
     let mut found = daemons::by_name(&processes::all()?);
@@ -173,24 +233,35 @@ fn recognise(
             .with_code("gone")
             .help("start the daemons first, or name them with --daemon"));
     }
+    let running = software::services(&found.values().flatten().copied().collect::<Vec<_>>());
+    let examine = |(name, pids): (String, Vec<i32>)| {
+        let daemon = daemons::describe(&name, &pids).linking(running.iter().map(|running| &running.service));
+        (daemons::groups(&daemon), daemon)
+    };
+    let found: Vec<_> = found.into_iter().map(examine).collect();
+    let unknown = found.iter().filter(|(groups, _)| groups.role == Role::Unknown);
+    let answers = answers(unknown.map(|(_, daemon)| daemon.name.clone()).collect(), ask, voice);
     let (mut all, mut text, mut signals) = (Vec::new(), String::new(), Vec::new());
-    for (name, pids) in found {
-        let (daemon, known) = (daemons::describe(&name, &pids), signals.len());
+    for (Groups { role, found: groups }, daemon) in found {
+        let (name, known) = (daemon.name.clone(), signals.len());
         signals.extend(daemons::signals(&daemon));
         if !daemons::fit(&signals) {
             signals.truncate(known);
             voice.note(&format!("{name} gets no signals, because the node has as many as it may"));
         }
-        let mut groups = daemons::groups(&daemon);
-        for why in groups.iter_mut().filter_map(|group| group.identify(invitation).err()) {
-            voice.note(&format!("the group of {name} can't be identified; give it the same `name` on all its nodes in {DEFAULT_SETTINGS}: {why}"));
-        }
-        for why in groups.iter().filter_map(|group| group.problem.as_ref()) {
-            voice.note(&format!("{name} can't be asked about its group, and rollouts wait until its [[group]] in {DEFAULT_SETTINGS} is right: {why}"));
-        }
-        let groups: Vec<_> = groups.into_iter().map(|group| group.table).collect();
+        let consensus =
+            if role == Role::Unknown { answers.get(&name).copied() } else { Some(role == Role::Member) };
+        let groups = if consensus == Some(true) {
+            group_tables(&daemon, groups, invitation, voice)
+        } else {
+            Vec::new()
+        };
+        let mut patch = rule("*", std::slice::from_ref(&daemon));
+        // One standalone server says nothing about the JVMs that start later.
+        let stated = consensus.filter(|_| role != Role::Local || name != "java");
+        patch.extend(stated.map(|is_member| ("consensus".to_owned(), is_member.into())));
         text.extend([
-            written("patch", &[rule("*", std::slice::from_ref(&daemon))]),
+            written("patch", &[patch]),
             written("signal", &signals[known..]),
             written("group", &groups),
         ]);
@@ -202,6 +273,7 @@ fn recognise(
             check: daemon.probed(),
             signals: titles(&signals[known..]),
             groups: titles(&groups),
+            consensus,
         });
     }
     Ok((all, text))

@@ -278,8 +278,14 @@ impl Member<'_> {
         let derived =
             || Plan::derive(&update.subject, terms.soak, &Nodes::of(update, &present, &fleet.sources));
         let plan = terms.plan.as_deref().map_or_else(derived, Plan::read).map_err(Failure::usage)?;
-        let authorship =
-            Authorship { by: &self.name, risk: terms.risk.as_deref(), in_group, plan: Some(&plan) };
+        let unrecognised = &Nodes::of(update, software, &fleet.sources).unrecognised();
+        let authorship = Authorship {
+            by: &self.name,
+            risk: terms.risk.as_deref(),
+            in_group,
+            unrecognised,
+            plan: Some(&plan),
+        };
         let bundle = made
             .bundle(update, &supply.accepted, authorship)
             .map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?;

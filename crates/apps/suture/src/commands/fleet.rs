@@ -75,11 +75,11 @@ fn issue(
     console: &Console,
 ) -> Result<Exit, Failure> {
     let (token, expires) = (secret(), server.expiry(life)?);
-    let line = |login: Login| {
+    let invitation = |login: Login| {
         let groups = server.ask(OperatorClient::fleet)?.sources.into_iter().flat_map(|nodes| nodes.groups);
         login.join_line(Some((token.clone(), groups.collect())))
     };
-    let whole = login.map(line).transpose()?;
+    let whole = login.map(invitation).transpose()?;
     let id = server.act(command(digest(token.as_bytes()), expires), reason)?;
     let mut answer = json!({ "id": id, "token": token, "expires": expires });
     if let Some(whole) = &whole {

@@ -39,6 +39,7 @@ scenarios! {
     fix_outside_the_jar
     fix_packaged_jar
     identify_upgraded
+    join_groups
     people
     sandboxed_crate
     scan_debian

@@ -14,6 +14,9 @@ pub struct Sources {
     pub signals: BTreeMap<String, SignalKind>,
     /// The consensus groups that they discover.
     pub groups: BTreeSet<String>,
+    /// Whether a daemon is a member of a consensus group, where their settings say so.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub consensus: BTreeMap<String, bool>,
     /// Whether they have named all signals of their settings. Otherwise only the delivered ones are known.
     pub is_complete: bool,
 }

@@ -30,6 +30,7 @@ fn fleet() -> FleetView {
         nodes: vec!["web-1".into(), "web-2".into()],
         signals: signals.map(|(name, kind)| (name.to_owned(), kind)).into(),
         groups: ["store".to_owned()].into(),
+        consensus: [].into(),
         is_complete: true,
     };
     FleetView {

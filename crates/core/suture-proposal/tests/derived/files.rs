@@ -6,7 +6,6 @@ use suture_fleet::gates::PlanFile;
 use suture_fleet_api::software::{LoadedFile, Service, ServiceView, SoftwareView};
 use suture_fleet_api::view::{SignalKind, Sources};
 use suture_policy::{DEFAULT_PACK, Pack, Source};
-use suture_proposal::daemons::{Daemon, rule, written};
 use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::update::{Fate, Fates, Target, Update, halved};
 use suture_proposal::{is_answer, team};
@@ -31,6 +30,7 @@ fn the_plan_gates_each_signal_or_says_why_not() {
         nodes,
         signals: kinds.map(|(name, kind)| (name.to_owned(), kind)).into(),
         groups: [].into(),
+        consensus: [].into(),
         is_complete: true,
     };
     let sources = [Sources { nodes: vec!["b".into()], groups: ["ring".into()].into(), ..own.clone() }, own];
@@ -67,37 +67,6 @@ fn the_reviewer_sees_every_key_of_a_written_plan() {
             "deadline: at = 2030-01-01T00:00:00Z"
         ]
     );
-}
-
-#[test]
-fn the_agent_reads_each_guess() {
-    let arguments = ["redis *:1 [cluster]", "QuorumPeerMain", "/zoo.cfg", "kafka.Kafka", "/a.properties"]
-        .map(String::from)
-        .to_vec();
-    let addresses = ["127.0.0.1:1", "[::1]:2"].map(|own| own.parse().unwrap()).to_vec();
-    for (name, groups) in [
-        ("etcd", 1),
-        ("cometbft", 1),
-        ("nats-server", 1),
-        ("corosync", 1),
-        ("redis-server", 1),
-        ("java", 2),
-        ("nginx", 0),
-        ("a\"\n]", 0),
-    ] {
-        let daemon = Daemon { name: name.into(), arguments: arguments.clone(), addresses: addresses.clone() };
-        let last = |lists: Vec<Vec<toml::Table>>| {
-            lists.into_iter().filter_map(|mut own| own.pop()).collect::<Vec<_>>()
-        };
-        let tables = written("signal", &last(daemon.signals()))
-            + &written("group", &last(daemon.groups()))
-            + &written("patch", &[rule("*", &[daemon])]);
-        let read = suture_agent::Settings::parse(&format!(
-            "version = 1\n[server]\nurls = ['https://a']\nca = '/'\n{tables}"
-        ))
-        .unwrap();
-        assert_eq!((read.groups.len(), read.patches[0].checks.len()), (groups, 1), "{name}");
-    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! What the short way derives, read back by the code of the long way.
 
 mod advisories;
+mod daemons;
 mod files;
 mod stored;
 mod versions;

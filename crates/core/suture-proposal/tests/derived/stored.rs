@@ -7,6 +7,7 @@ use suture_proposal::Authorship;
 use suture_proposal::bundle::{Delta, Made, Opened, Record};
 use suture_proposal::invitation::{Invitation, bare_groups};
 use suture_proposal::update::Fate;
+use suture_trust::{Digest, TrustRoot};
 
 fn stored(name: &str) -> Vec<u8> {
     std::fs::read(format!("{}/../../../fixtures/released/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
@@ -40,10 +41,19 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
     };
     let own = made("fix.delta", "+check", Fate::Live);
     let opened = Opened::read(
-        &own.bundle(&record.update, &[], Authorship { by: "ann", ..Authorship::default() }).unwrap(),
+        &own.bundle(
+            &record.update,
+            &[],
+            Authorship { by: "ann", unrecognised: &["app".into()], ..Authorship::default() },
+        )
+        .unwrap(),
     )
     .unwrap();
     assert_eq!((opened.difference(&own), &opened.record.fates), (None, &record.fates));
+    let root = Invitation::read(&String::from_utf8(stored("team/token")).unwrap()).unwrap().root;
+    let page =
+        suture_proposal::review::page(&opened, Digest::of(b""), b"", &TrustRoot::parse(&root).unwrap());
+    assert!(page.sections.last().unwrap().rows[0].text.starts_with("the consensus class is unknown for app"));
     let raised =
         serde_json::from_str(r#"[{"ecosystem":"go","name":"example.org/a","version":"v1.0.1"}]"#).unwrap();
     let raising = Made { raised, ..own.clone() };

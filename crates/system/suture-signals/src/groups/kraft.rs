@@ -16,6 +16,7 @@ const REQUEST: &[u8] =
     b"\0\0\0\x27\0\x37\0\x01\0\0\0\0\xff\xff\0\x02\x13__cluster_metadata\x02\0\0\0\0\0\0\0";
 const ANSWER_BYTES_MAX: u32 = 1 << 20;
 const LOG_KEYS: [&str; 3] = ["metadata.log.dir", "log.dirs", "log.dir"];
+pub(super) const ALONE: &str = "the broker uses ZooKeeper, and is not in KRaft mode";
 const NOT_LEADER: i64 = 6;
 /// The default of `controller.quorum.fetch.timeout.ms`.
 const FETCH_TIMEOUT_MS: u32 = 2000;
@@ -114,8 +115,10 @@ fn voters(settings: &Settings) -> impl Iterator<Item = (&str, &str)> {
 
 pub(super) fn discover(file: &Path, timeout: Duration) -> Result<Membership, String> {
     let settings = Settings::of(file)?;
-    let listener =
-        settings.list("controller.listener.names").next().ok_or("the server is not in KRaft mode")?;
+    let has_zookeeper =
+        settings.get("zookeeper.connect").is_some() && settings.get("process.roles").is_none();
+    let why = if has_zookeeper { ALONE } else { "the server is not in KRaft mode" };
+    let listener = settings.list("controller.listener.names").next().ok_or(why)?;
     let mut protocols = settings.list("listener.security.protocol.map").filter_map(|own| own.split_once(':'));
     if protocols.any(|(name, protocol)| {
         name.eq_ignore_ascii_case(listener) && !protocol.eq_ignore_ascii_case("PLAINTEXT")

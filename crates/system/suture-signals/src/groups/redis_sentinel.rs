@@ -206,3 +206,9 @@ pub(super) fn voting_state(login: &RedisLogin, timeout: Duration) -> Result<Vec<
     let info = Connection::open(login, timeout).and_then(|mut sentinel| sentinel.info());
     Ok(vec![field(&info.map_err(|error| error.to_string())?, "config_file").into()])
 }
+
+/// The names under which the sentinel at an address monitors its masters.
+pub fn masters(address: &str, timeout: Duration) -> io::Result<Vec<String>> {
+    let all = open(&RedisLogin::default(), address, timeout)?.require(&["SENTINEL", "MASTERS"])?;
+    Ok(all.items().iter().map(|master| master.field("name").to_owned()).collect())
+}

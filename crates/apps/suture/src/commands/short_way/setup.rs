@@ -53,6 +53,35 @@ pub(crate) fn install(starts_builder: bool, console: &Console) -> Result<Exit, F
     console.answer(&document(json!({})), |_| String::new()).map(|()| Exit::Done)
 }
 
+/// Asks until the answer has only names of `unknown`, is `none`, or is empty.
+fn members(unknown: &[String], console: &Console) -> Option<Vec<String>> {
+    let question = format!(
+        "Suture doesn't recognise {}.\nWhich of these are members of a consensus group, such as Raft or a blockchain?\n\
+         Type their names or `none`, or press Enter if you don't know:",
+        clean(&unknown.join(", "))
+    );
+    loop {
+        let typed = console.may_ask().then(|| super::ask(&question))?;
+        let find = |word: &str| unknown.iter().find(|name| *name == word.trim()).cloned();
+        let words = typed.split(',').flat_map(|part| {
+            if find(part).is_some() { vec![part] } else { part.split_whitespace().collect() }
+        });
+        match words.map(|word| find(word).ok_or(word)).collect::<Result<Vec<_>, _>>() {
+            _ if typed.eq_ignore_ascii_case("none") => return Some(Vec::new()),
+            Ok(names) => return Some(names).filter(|names| !names.is_empty()),
+            Err(word) => console.note(&format!("`{word}` is not among these daemons")),
+        }
+    }
+}
+
+fn group(daemon: &Recognised) -> String {
+    match daemon.consensus {
+        None => "unknown".to_owned(),
+        Some(true) if daemon.groups.is_empty() => "needs a [[group]]".to_owned(),
+        Some(_) => daemon.groups.join(", "),
+    }
+}
+
 pub(crate) fn join(args: &JoinArgs, console: &Console) -> Result<Exit, Failure> {
     let mut token = args.token.clone();
     if token == "-" {
@@ -72,13 +101,19 @@ pub(crate) fn join(args: &JoinArgs, console: &Console) -> Result<Exit, Failure> 
             .answer(&document(json!({ "name": name, "server": invitation.server })), |_| text)
             .map(|()| Exit::Done);
     }
-    let joined = join::as_node(&invitation, &args.daemons, args.dry_run, console)?;
+    let joined = join::as_node(
+        &invitation,
+        &args.daemons,
+        args.dry_run,
+        &|unknown| members(unknown, console),
+        console,
+    )?;
     console.answer(&document(&joined), |look| {
         let Some(node) = &joined.node else { return joined.settings.clone() };
         let mut page = Page::new(*look);
         page.heading(&format!("This machine has joined as {}", clean(node)));
         let cell = |text: String| (if text.is_empty() { "-".to_owned() } else { text }, Tone::Plain);
-        let row = |own: &Recognised| [own.name.clone(), own.check.clone().unwrap_or_default(), own.signals.join(", "), own.groups.join(", ")].map(cell).to_vec();
+        let row = |own: &Recognised| [own.name.clone(), own.check.clone().unwrap_or_default(), own.signals.join(", "), group(own)].map(cell).to_vec();
         let head = ["DAEMON", "CHECK", "SIGNALS", "GROUP"].map(|word| (word.to_owned(), Tone::Faint)).to_vec();
         page.table(&[Column::Left; 4], [head].into_iter().chain(joined.daemons.iter().map(row)).collect());
         page.prose(0, "", Tone::Plain, "Each _port signal connects once a second, which a daemon may log. You can change these in /etc/suture/agent.toml. Add a [[group]] there if a consensus group is missing.");

@@ -27,6 +27,8 @@ exits 0 suture case show "${case##*/}" --cases "${case%/*}"
 prints CVE-2099-0001
 grep 'read delta' "$case/timeline.jsonl"
 exits 5 suture exposure CVE-2099-0001
+exits 0 by rob suture approve rustserver --dry-run
+prints 'the consensus class is unknown for rustserver'
 exits 5 suture approve rustserver --yes --reason 'The daemon has no peers.'
 answers vulnerable
 

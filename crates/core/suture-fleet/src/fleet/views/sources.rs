@@ -25,12 +25,14 @@ impl Fleet {
             }
             let groups: BTreeSet<_> =
                 reports().flat_map(|report| &report.groups).map(|view| &view.group).collect();
-            alike.entry((signals, groups, is_complete)).or_default().push(name.clone());
+            let consensus = reports().map(|report| &report.consensus).find(|stated| !stated.is_empty());
+            alike.entry((signals, groups, consensus, is_complete)).or_default().push(name.clone());
         }
-        let sources = alike.into_iter().map(|((signals, groups, is_complete), nodes)| Sources {
+        let sources = alike.into_iter().map(|((signals, groups, consensus, is_complete), nodes)| Sources {
             nodes,
             signals: signals.into_iter().map(|(name, kind)| (name.to_owned(), kind)).collect(),
             groups: groups.into_iter().cloned().collect(),
+            consensus: consensus.cloned().unwrap_or_default(),
             is_complete,
         });
         sources.collect()
