@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-all test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -16,12 +16,14 @@ help: ## what there is
 setup: ## installs what builds and tests need, or says what to install
 	@scripts/setup
 
-check: setup style ## format, lints, tidiness and the fast tests
-	@scripts/test --profile fast
+check: style ## format, lints, tidiness, and the fastest tests; installs nothing
+	@scripts/test-basic '^([^:]*|.*::(bin/.*|agent|cli|operation))\t'
 
-test: setup ## the tests of CI
-	@scripts/test-demos build-tests $(BESIDE_DEMOS)
-	@SUTURE_TEST_EVERY_CALL=1 scripts/test
+test: ## the tests that need only Rust and a C compiler; needs no root, and installs nothing
+	@scripts/test-basic
+
+test-all: setup ## installs compilers and servers, and runs the demos and the tests that `make test` skips (needs root)
+	@scripts/test-all $(BESIDE_DEMOS)
 
 test-deep: setup ## the slow tests that CI leaves out, those of the demo chain, and the documentation of the crates
 	@DEEP=1 scripts/test
@@ -57,8 +59,7 @@ test-chain: chain ## runs validators, and patches them live (a minute)
 	$(CHAIN) $(CARGO) test --quiet --locked --workspace --lib --bins --tests
 
 # As a wrapper of `build`, clippy uses the compiled dependencies. `cargo clippy` would check them all again.
-lint-chain: ## format and lints of the demo chain
-	cd demo/chain && $(CARGO) fmt --check
+lint-chain: ## lints of the demo chain
 	@mkdir -p target/chain
 	$(CHAIN) RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings flock $(CURDIR)/target/chain/lock $(CARGO) build --quiet --locked --workspace --all-targets
 
@@ -187,6 +188,7 @@ clippy:
 
 style: clippy
 	$(CARGO) fmt --all --check
+	cd demo/chain && $(CARGO) fmt --check
 	rustfmt --edition 2024 --check benches/updates/services/*.rs fixtures/advised/*.rs crates/system/suture-jvm/agent/lib.rs
 	$(CARGO) xtask tidy
 

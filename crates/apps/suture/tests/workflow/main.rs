@@ -21,7 +21,7 @@ macro_rules! scenarios {
     ($($name:ident)*) => {
         const REGISTERED: &[&str] = &[$(stringify!($name)),*];
 
-        mod scenario {
+        mod throwaway_machine {
             $(#[test]
             fn $name() {
                 super::run(stringify!($name));
