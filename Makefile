@@ -25,10 +25,12 @@ test: ## the tests that need only Rust and a C compiler; needs no root, and inst
 test-all: setup ## installs compilers and servers, and runs the demos and the tests that `make test` skips (needs root)
 	@scripts/test-all $(BESIDE_DEMOS)
 
-test-deep: setup ## the slow tests that CI leaves out, those of the demo chain, and the documentation of the crates
+test-deep: setup ## the slow tests that CI leaves out, the drills on etcd and the demo chain, and the documentation of the crates
 	@DEEP=1 scripts/test
 	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
-	@$(MAKE) --no-print-directory docs test-chain
+	@$(MAKE) --no-print-directory docs lint-chain test-chain
+	@demo/run --etcd-module good-patch
+	@PATCHES='frame-length bad-lag bad-fork reserved-keys' demo/run --drill good-patch slow-patch forking-patch partition rule-activation
 
 build-tests:
 	$(CARGO) test --profile $(PROFILE) --workspace --no-run --quiet
@@ -192,7 +194,7 @@ style: clippy
 	rustfmt --edition 2024 --check benches/updates/services/*.rs fixtures/advised/*.rs crates/system/suture-jvm/agent/lib.rs
 	$(CARGO) xtask tidy
 
-lint: style lint-chain lint-scripts lint-dependencies ## format, lints, tidiness, scripts, dependencies
+lint: style lint-scripts lint-dependencies ## format, lints, tidiness, scripts, dependencies
 
 lint-scripts:
 	@scripts/lint-scripts
