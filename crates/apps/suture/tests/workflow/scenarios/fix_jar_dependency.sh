@@ -23,7 +23,7 @@ public class Words {
 }
 END
   java_jar answer "$1" Answer <<< "public class Answer { public static String text() { return Words.get().concat(\"$1\"); } }"
-  cp {words,answer}-"$1.jar" repository
+  cp "words-$1.jar" "answer-$1.jar" repository
 }
 release 1.0.0 old
 release 1.0.1 old
