@@ -10,6 +10,7 @@
 
 pub mod activation;
 pub mod agent;
+pub mod contents;
 pub mod drill;
 pub mod gates;
 pub mod groups;

@@ -106,6 +106,11 @@ fn channel_texts() {
 }
 
 #[test]
+fn contents_read() {
+    check("contents_read", suture_fuzz::contents::read);
+}
+
+#[test]
 fn delta_read() {
     check("delta_read", suture_fuzz::delta_read);
 }

@@ -40,6 +40,7 @@ const TOPICS: &[Topic] = topics! {
     "server-settings" in "reference/formats/server.md": "server.toml: addresses, database and roles of a fleet",
     "traffic-settings" in "reference/formats/traffic-and-notifications.md": "server.toml: load balancers, webhooks and mail",
     "agent-settings" in "reference/formats/agent.md": "agent.toml: which patches the agent keeps in place",
+    "scan-settings" in "reference/formats/scan.md": "scan.toml: stated versions and accepted findings",
     "signal-settings" in "reference/formats/signals.md": "agent.toml: what an agent measures",
     "group-settings" in "reference/formats/groups.md": "agent.toml: the members of consensus groups",
     "plan-format" in "reference/formats/plan.md": "the plan of a rollout: stages, windows and gates",

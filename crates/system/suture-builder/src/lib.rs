@@ -52,9 +52,9 @@ pub use error::{BuildError, GoError, PackageError, TwinDifference};
 pub use go::recipe::Recipe;
 pub use go::versions::{ModuleChange, ModuleFix};
 pub use package::{
-    Database, Fix, Installed, Jars, Listing, News, Offers, Origins, Ownership, PackageOrder, Program,
-    Release, Replaced, System, Upgrade, Waiting, build_package, contained, installed, is_newer, is_rebuild,
-    news, package_series, prepare_package, program_of, source_change, update_cves,
+    Contents, Database, Fix, Installed, Jars, Listing, News, Offers, Origins, Ownership, PackageOrder,
+    Program, Release, Remedy, Replaced, System, Unknown, Upgrade, Waiting, build_package, installed,
+    is_newer, is_rebuild, news, package_series, prepare_package, program_of, source_change, update_cves,
 };
 pub use package_file::PackageFile;
 pub use provenance::{Provenance, Record, Shipped, Tool};

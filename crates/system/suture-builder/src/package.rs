@@ -35,7 +35,7 @@ use crate::provenance::{Provenance, Shipped};
 use crate::series::{self, Series};
 use crate::{Pair, Stage, artifact, patch};
 use built::Built;
-pub use contents::contained;
+pub use contents::{Contents, Remedy, Unknown};
 use debian::Debian;
 pub use debian::{
     Database, Installed, Listing, News, Offers, Ownership, Replaced, System, Upgrade, Waiting, installed,

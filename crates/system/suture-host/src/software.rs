@@ -2,19 +2,26 @@
 
 mod debian;
 mod digests;
+mod jars;
+mod scripts;
+mod settings;
 mod system;
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use suture_builder::Database;
 use suture_fleet_api::software::{LoadedFile, PackagedUnit, Service};
+use suture_livepatch::modules::Module;
 use suture_os::process;
 use suture_process::TargetProcess;
 
 use self::digests::Digests;
+pub use self::scripts::runs_script;
+use self::settings::Settings;
 use self::system::System;
 use crate::{engine, files, processes};
 
@@ -34,17 +41,26 @@ pub struct Running {
 }
 
 /// The services that these processes belong to. A process that can't be examined is a service without files.
+///
+/// Suture's own processes are left out.
 pub fn services(pids: &[i32]) -> Vec<Running> {
     let mut systems = BTreeMap::<_, Vec<i32>>::new();
     for pid in pids.iter().copied() {
         systems.entry(identity(&root(pid)).filter(|_| !is_of_system(pid))).or_default().push(pid);
     }
+    let (settings, unusable) = match Settings::read(Path::new(settings::FILE)) {
+        Ok(settings) => (settings, None),
+        Err(gap) => (Settings::default(), Some(gap)),
+    };
     let (mut digests, mut running) = (Digests::load(&engine::state_directory()), Vec::new());
     for (container, pids) in systems {
         let in_container = container.is_some();
         let mut roots = pids.iter().map(|pid| if in_container { root(*pid) } else { "/".into() });
         let top = roots.find(|top| top.exists()).unwrap_or_default();
-        running.extend(of_system(System::new(&top, &mut digests), &pids, in_container));
+        running.extend(of_system(System::new(&top, &settings, &mut digests), &pids, in_container));
+    }
+    for found in &mut running {
+        found.service.gaps.extend(unusable.clone());
     }
     digests.save().unwrap_or_else(|error| tracing::debug!("the digests of files can't be cached: {error}"));
     running
@@ -64,8 +80,15 @@ pub fn name(pid: i32) -> String {
 fn of_system(mut system: System<'_>, pids: &[i32], in_container: bool) -> Vec<Running> {
     let mut groups = BTreeMap::<Service, Vec<i32>>::new();
     for pid in pids.iter().copied() {
-        let found = TargetProcess::examine(pid).map(|target| system.examine(&target)).unwrap_or_default();
-        let service = Service { name: name(pid), release: system.database.release.clone(), ..found };
+        let found = match TargetProcess::examine(pid) {
+            Ok(target) if is_suture(&target, in_container) => continue,
+            Ok(target) => system.examine(&target),
+            Err(_) => Service::default(),
+        };
+        let accepted =
+            system.settings.accepted(&[vec![name(pid), process::name(pid)], processes::units(pid)].concat());
+        let service =
+            Service { name: name(pid), release: system.database.release.clone(), accepted, ..found };
         if process::runs_a_program(pid) {
             groups.entry(service).or_default().push(pid);
         }
@@ -75,6 +98,20 @@ fn of_system(mut system: System<'_>, pids: &[i32], in_container: bool) -> Vec<Ru
         Running { service: Service { unit, usage: usage(&pids), ..service }, pids, in_container }
     };
     groups.into_iter().map(running).collect()
+}
+
+/// Whether a process runs this build, or an earlier file at the path of this program.
+fn is_suture(target: &TargetProcess, in_container: bool) -> bool {
+    static THIS: LazyLock<Option<Module>> = LazyLock::new(|| {
+        let this = TargetProcess::examine(std::process::id().cast_signed()).ok()?;
+        this.modules.into_iter().find(|module| module.is_executable)
+    });
+    target.modules.iter().find(|module| module.is_executable).zip(THIS.as_ref()).is_some_and(
+        |(program, this)| {
+            this.build_id.is_some() && program.build_id == this.build_id
+                || !in_container && program.path == this.path
+        },
+    )
 }
 
 /// A unit of the source of its program or of one of its jars, the one with its own name first.

@@ -1,10 +1,9 @@
 //! The jars of a JVM: those that it has open, even if they were replaced since, and the rest of its class path.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,6 +12,7 @@ use suture_classes::copies::{self, Prints};
 use suture_classes::jar::{Jar, ReaderAt, UNPACKED_BYTES_MAX};
 
 use crate::process::{Jvm, reopen};
+use crate::sources::{Archive, Sources};
 
 const KNOWN_MAX: usize = 10_000;
 
@@ -52,7 +52,7 @@ impl LoadedJar {
 
 /// A part of a file.
 #[derive(Clone)]
-struct Window(Arc<File>, Range<u64>);
+pub struct Window(Arc<File>, Range<u64>);
 
 impl ReaderAt for Window {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
@@ -63,6 +63,11 @@ impl ReaderAt for Window {
 }
 
 impl Window {
+    /// The whole of a file.
+    pub fn of(file: &File) -> io::Result<Self> {
+        Ok(Self(Arc::new(file.try_clone()?), 0..file.metadata()?.len()))
+    }
+
     fn jar(&self) -> Option<Jar<Self>> {
         Jar::open(self.clone(), self.1.end.saturating_sub(self.1.start)).ok()
     }
@@ -77,9 +82,7 @@ impl Window {
 
 /// Reads the directory of a jar or a `jmod`, and leaves the rest on disk.
 pub fn open(path: &Path) -> Option<Jar<impl ReaderAt + use<>>> {
-    let file = reopen(path)?;
-    let len = file.metadata().ok()?.len();
-    Window(Arc::new(file), 0..len).jar()
+    Window::of(&reopen(path)?).ok()?.jar()
 }
 
 impl Jvm {
@@ -88,11 +91,19 @@ impl Jvm {
         self.search("", &|_| vec![String::new()]).into_iter().map(|(jar, _)| jar).collect()
     }
 
-    /// The files of its jars, each with its path.
-    pub fn archives(&self) -> Vec<(String, Arc<File>)> {
-        let mut all: Vec<_> = self.files().into_iter().map(|(path, _, whole)| (path, whole.0)).collect();
-        all.sort_by(|one, other| one.0.cmp(&other.0));
-        all
+    /// All that it takes classes from.
+    pub fn sources(&self) -> Sources {
+        let class_path = |jar: &Jar<Window>| {
+            let mut manifest = jar.manifest().unwrap_or_default();
+            ["class-path", "boot-class-path"].iter().filter_map(|name| manifest.remove(*name)).collect()
+        };
+        self.find_sources(&|file| {
+            let found = remembered(file, "class path", &class_path).into_iter();
+            found
+                .filter_map(|[inner, _, urls]| inner.is_empty().then_some(urls))
+                .collect::<Vec<_>>()
+                .join(" ")
+        })
     }
 
     /// The classes in its jars that have the old code of the patch `id`.
@@ -106,7 +117,10 @@ impl Jvm {
             .jars()
             .into_iter()
             .find(|jar| jar.path.trim_end_matches(" (deleted)") == name || jar.name() == name)?;
-        let (path, _, whole) = self.files().into_iter().find(|(path, ..)| wanted.path.starts_with(path))?;
+        let outer = wanted.path.split("!/").next()?;
+        let Archive { path, file, .. } =
+            self.sources().archives.into_iter().find(|archive| archive.path == outer)?;
+        let whole = Window::of(&file).ok()?;
         let (_, Window(file, place)) =
             whole.parts().into_iter().find(|(inner, _)| format!("{path}{inner}") == wanted.path)?;
         let mut content =
@@ -121,86 +135,30 @@ impl Jvm {
     /// What `find` gives for each jar. That is remembered under the name of the `question`.
     fn search(&self, question: &str, find: &dyn Fn(&Jar<Window>) -> Vec<String>) -> Vec<(LoadedJar, String)> {
         let mut all = Vec::new();
-        for (path, key, whole) in self.files() {
-            let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-            if known.len() == KNOWN_MAX {
-                known.clear();
+        for Archive { path, file, .. } in self.sources().archives {
+            for [inner, build_id, found] in remembered(&file, question, find) {
+                all.push((LoadedJar { path: format!("{path}{inner}"), build_id }, found));
             }
-            let found = known.entry((key, question.to_owned())).or_insert_with(|| {
-                let jars = whole.parts().into_iter().filter_map(|(inner, part)| Some((inner, part.jar()?)));
-                jars.flat_map(|(inner, jar)| {
-                    find(&jar).into_iter().map(move |own| [inner.clone(), jar.build_id(), own])
-                })
-                .collect()
-            });
-            all.extend(
-                found.iter().cloned().map(|[inner, build_id, own]| {
-                    (LoadedJar { path: format!("{path}{inner}"), build_id }, own)
-                }),
-            );
         }
         all.sort_by(|one, other| one.0.path.cmp(&other.0.path));
         all
     }
+}
 
-    fn files(&self) -> Vec<(String, FileKey, Window)> {
-        let is_jar = |path: &str| {
-            Path::new(path.trim_end_matches(" (deleted)"))
-                .extension()
-                .is_some_and(|end| end == "jar" || end == "war")
-        };
-        let open = self
-            .descriptors()
-            .filter(|(_, path)| is_jar(path))
-            .filter_map(|(descriptor, path)| Some((path, reopen(&descriptor)?)));
-        let (mut files, mut seen, mut replaced) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-        let listed =
-            self.class_path().into_iter().filter_map(|path| self.open(Path::new(&path))).filter_map(|file| {
-                Some((
-                    std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()))
-                        .ok()?
-                        .display()
-                        .to_string(),
-                    file,
-                ))
-            });
-        for (path, file) in open.chain(listed) {
-            let Ok(metadata) = file.metadata() else { continue };
-            let key = (metadata.dev(), metadata.ino(), metadata.ctime(), metadata.ctime_nsec());
-            // The process goes on reading a replaced jar, and never sees the new one.
-            replaced.extend(
-                path.strip_suffix(" (deleted)")
-                    .map(|path| path.rsplit('/').next().unwrap_or_default().to_owned()),
-            );
-            let is_hidden =
-                metadata.nlink() > 0 && replaced.contains(path.rsplit('/').next().unwrap_or_default());
-            if !is_hidden && seen.insert(key) {
-                files.push((path, key, Window(Arc::new(file), 0..metadata.len())));
-            }
-        }
-        files
+/// What `find` gives for a jar and for the jars in it.
+fn remembered(file: &File, question: &str, find: &dyn Fn(&Jar<Window>) -> Vec<String>) -> Vec<Found> {
+    let (Ok(metadata), Ok(whole)) = (file.metadata(), Window::of(file)) else { return Vec::new() };
+    let key = (metadata.dev(), metadata.ino(), metadata.ctime(), metadata.ctime_nsec());
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    if known.len() == KNOWN_MAX {
+        known.clear();
     }
-
-    /// The JVM opens these only when it first needs them.
-    fn class_path(&self) -> Vec<String> {
-        let (arguments, environment) = (self.texts("cmdline"), self.texts("environ"));
-        let is_option =
-            |word: &String| ["-cp", "-classpath", "--class-path", "-jar"].contains(&word.as_str());
-        let given = arguments.windows(2).find(|pair| is_option(&pair[0])).map(|pair| pair[1].as_str());
-        let given = given.or_else(|| environment.iter().find_map(|own| own.strip_prefix("CLASSPATH=")));
-        let expanded = |entry: &str| {
-            let Some(directory) = entry.strip_suffix('*') else { return vec![entry.to_owned()] };
-            let root = File::open(self.path(if directory.starts_with('/') { "root" } else { "cwd" }));
-            let files = root.and_then(|root| {
-                std::fs::read_dir(format!("/proc/self/fd/{}/{directory}", root.as_raw_fd()))
-            });
-            let files = files
-                .into_iter()
-                .flatten()
-                .flatten()
-                .filter(|file| file.path().extension().is_some_and(|end| end == "jar"));
-            files.map(|file| format!("{directory}{}", file.file_name().to_string_lossy())).collect()
-        };
-        given.into_iter().flat_map(|all| all.split(':')).flat_map(expanded).collect()
-    }
+    let found = known.entry((key, question.to_owned())).or_insert_with(|| {
+        let jars = whole.parts().into_iter().filter_map(|(inner, part)| Some((inner, part.jar()?)));
+        jars.flat_map(|(inner, jar)| {
+            find(&jar).into_iter().map(move |found| [inner.clone(), jar.build_id(), found])
+        })
+        .collect()
+    });
+    found.clone()
 }

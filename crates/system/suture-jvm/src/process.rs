@@ -163,12 +163,21 @@ impl Jvm {
 
     /// Opens a regular file by a path of the process. No link leads out of its root.
     pub(crate) fn open(&self, path: &Path) -> Option<File> {
-        let root = File::open(self.path("root")).ok()?;
-        let path = fs::read_link(self.path("cwd")).ok()?.join(path);
+        regular(&self.locate(path).ok()?)
+    }
+
+    /// Finds a path of the process, without opening the file for reading.
+    pub(crate) fn locate(&self, path: &Path) -> std::io::Result<File> {
+        let root = File::open(self.path("root"))?;
+        let path = self.inside(&fs::read_link(self.path("cwd"))?).join(path);
         let resolve = rustix::fs::ResolveFlags::IN_ROOT | rustix::fs::ResolveFlags::NO_MAGICLINKS;
-        let place =
-            rustix::fs::openat2(root, path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty(), resolve).ok()?;
-        regular(&place.into())
+        Ok(rustix::fs::openat2(root, path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty(), resolve)?.into())
+    }
+
+    /// A path of `/proc`, without the directory of the process's chroot.
+    pub(crate) fn inside(&self, path: &Path) -> PathBuf {
+        Path::new("/")
+            .join(path.strip_prefix(fs::read_link(self.path("root")).unwrap_or_default()).unwrap_or(path))
     }
 
     /// Its descriptors, each with the path that it was opened by.

@@ -36,7 +36,7 @@ impl Registry for Maven {
     }
 
     fn request(&self, job: &Job<'_>) -> Result<Subject, Failure> {
-        let name = format!("{}:{}", job.from.name, job.from.version);
+        let name = Release::coordinates(job.from, &job.target.path);
         Ok(package(
             Some(name),
             &job.target.path,
@@ -47,7 +47,7 @@ impl Registry for Maven {
     }
 
     fn rehearsal(&self, job: &Job<'_>, work: &Path) -> Result<Option<Rehearsal>, Failure> {
-        let Some(release) = Release::of_maven(&format!("{}:{}", job.from.name, job.from.version)) else {
+        let Some(release) = Release::of_maven(&Release::coordinates(job.from, &job.target.path)) else {
             return Ok(None);
         };
         let jars = release.fetch(job.to, Origins::default(), &mut |_| ());

@@ -38,6 +38,7 @@ scenarios! {
     fix_jar_dependency
     fix_outside_the_jar
     fix_packaged_jar
+    identify_contents
     identify_upgraded
     join_groups
     people

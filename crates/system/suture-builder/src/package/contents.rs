@@ -1,69 +1,135 @@
-//! The modules, crates and jars in a file that belongs to no package.
+//! The modules, crates and jars that a file contains, and the parts of it that can't be identified.
+//!
+//! Each ecosystem has one reader. The owner of a file controls all that is read here, so each read has a limit.
+
+mod elf;
+mod go;
+mod maven;
+mod rust;
 
 use std::collections::BTreeSet;
 
-use suture_elf::Build;
-use suture_elf::runtime::GoBuildInfo;
-use suture_fleet_api::software::{Component, Ecosystem};
+use suture_classes::jar::{Jar, ReaderAt};
+use suture_fleet_api::software::{Component, Ecosystem, Linked};
 
-use super::maven::Coordinates;
+use self::elf::Elf;
+pub(super) use self::maven::classifier;
 
-/// What a program, a library or a jar records of its own ingredients.
-pub fn contained(content: &[u8]) -> Vec<Component> {
-    let component = |ecosystem, name: &str, version: &str| Component {
-        ecosystem,
-        name: name.to_owned(),
-        version: version.to_owned(),
-        source: String::new(),
-    };
-    let Ok(build) = Build::parse(content) else {
-        return Vec::from_iter(
-            Coordinates::of_jar(content).map(|own| component(Ecosystem::Maven, &own.name(), own.version())),
-        );
-    };
-    let Some(info) = GoBuildInfo::of_build(&build) else {
-        return crates(content)
-            .into_iter()
-            .map(|(name, version)| component(Ecosystem::Cargo, name, version))
-            .collect();
-    };
-    let toolchain = info.toolchain().trim_start_matches("go");
-    let standard = format!("v{toolchain}{}", if toolchain.matches('.').count() == 1 { ".0" } else { "" });
-    let used = info
-        .module_versions()
-        .into_iter()
-        .map(|(own, other)| other.filter(|other| other.version.starts_with('v')).unwrap_or(own));
-    let modules = used
-        .filter(|own| own.version.starts_with('v'))
-        .map(|own| component(Ecosystem::Go, own.path, own.version));
-    modules.chain([component(Ecosystem::Go, "stdlib", &standard)]).collect()
+/// The most components of one file, and the longest name or version.
+const PARTS_MAX: usize = 5000;
+const WORD_LEN_MAX: usize = 300;
+
+/// What a reader has found in a file. It always has a component or an unknown part.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Contents {
+    components: Vec<Component>,
+    unknown: Vec<Unknown>,
+    linked: Option<Linked>,
 }
 
-/// The messages of panics name `registry/src/INDEX/NAME-VERSION/FILE`, and debug information names that directory. Other crates are not seen.
-fn crates(content: &[u8]) -> BTreeSet<(&str, &str)> {
-    const NEAR: usize = 200;
-    let of_path = |at: usize| {
-        let directory = str::from_utf8(
-            content[at..content.len().min(at + NEAR)].split(|byte| b"/\0".contains(byte)).nth(4)?,
-        )
-        .ok()?;
-        let dash = directory[..directory.find('.')?].rfind('-')?;
-        Some((&directory[..dash], &directory[dash + 1..]))
-    };
-    memchr::memmem::find_iter(content, "/registry/src/").filter_map(of_path).collect()
+/// A part of a file that can't be identified.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unknown {
+    /// The module or Java package. `None` stands for the whole file.
+    pub part: Option<String>,
+    /// Why it can't be identified.
+    pub reason: String,
+    /// What the operator can do.
+    pub remedy: Remedy,
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// How an unknown part can become known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Remedy {
+    /// The operator can state its version.
+    State(Ecosystem),
+    /// No single version describes it.
+    Advice(&'static str),
+}
 
-    #[test]
-    fn this_program_names_its_crates() {
-        let found = contained(&std::fs::read("/proc/self/exe").unwrap());
-        assert!(found.iter().any(|own| own.name == "tempfile" && own.version.starts_with("3.")), "{found:?}");
-        assert_eq!(
-            crates(b"/registry/src/index-1/sha-1-0.9.8-rc.1\0a name/registry/src/index-1/sha-1-0.9.8-rc.1/src/lib.rs"),
-            [("sha-1", "0.9.8-rc.1")].into()
-        );
+impl Contents {
+    /// The reason for a file that says nothing about itself.
+    pub const UNIDENTIFIED: &str = "no package and no record names its version";
+
+    /// Reads a program or a library of `len` bytes.
+    pub fn of_elf(file: &dyn ReaderAt, len: u64) -> Self {
+        let mut found = Self::blank();
+        if let Some(elf) = Elf::parse(file, len) {
+            go::read(&elf, &mut found);
+            rust::read(&elf, &mut found);
+        }
+        found.finish(Remedy::Advice(
+            "install it from a Debian package, or accept the gap in /etc/suture/scan.toml",
+        ))
+    }
+
+    /// Reads a jar, without the jars in it. Its own artifact comes first.
+    pub fn of_jar(jar: &Jar<impl ReaderAt>, path: &str) -> Self {
+        let mut found = Self::blank();
+        maven::read(jar, path, &mut found);
+        found.finish(Remedy::State(Ecosystem::Maven))
+    }
+
+    /// Whether a program names a symbol or a library for the dynamic linker. `None` if it can't be read.
+    pub fn has_dynamic_name(file: &dyn ReaderAt, len: u64, name: &str) -> Option<bool> {
+        let mut is_found = false;
+        Elf::parse(file, len)?.search(".dynstr", &[name.as_bytes()], |_| is_found = true).map(|()| is_found)
+    }
+
+    /// The components, the unknown parts, and the code that a Go program links.
+    pub fn into_parts(self) -> (Vec<Component>, Vec<Unknown>, Option<Linked>) {
+        (self.components, self.unknown, self.linked)
+    }
+
+    fn blank() -> Self {
+        Self { components: Vec::new(), unknown: Vec::new(), linked: None }
+    }
+
+    fn add(&mut self, ecosystem: Ecosystem, name: &str, version: &str) {
+        let is_word = |word: &str| {
+            (1..=WORD_LEN_MAX).contains(&word.len())
+                && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+~:/".contains(&byte))
+        };
+        if !is_word(name) || !is_word(version) {
+            self.lacks(Some(name), "its recorded name or version is malformed", Remedy::State(ecosystem));
+        } else if self.components.len() < PARTS_MAX {
+            let (name, version) = (name.to_owned(), version.to_owned());
+            self.components.push(Component { ecosystem, name, version, source: String::new() });
+        }
+    }
+
+    fn lacks(&mut self, part: Option<&str>, reason: &str, remedy: Remedy) {
+        let shown = |text: &str| suture_text::page::clean(&format!("{text:.WORD_LEN_MAX$}"));
+        if self.unknown.len() < PARTS_MAX {
+            self.unknown.push(Unknown { part: part.map(shown), reason: shown(reason), remedy });
+        }
+    }
+
+    fn finish(mut self, remedy: Remedy) -> Self {
+        match self.components.len().max(self.unknown.len()) {
+            0 => self.lacks(None, Self::UNIDENTIFIED, remedy),
+            PARTS_MAX.. => {
+                self.unknown.clear();
+                self.lacks(
+                    None,
+                    "it records too many components",
+                    Remedy::Advice("check it with another scanner"),
+                );
+            }
+            _ => {}
+        }
+        let mut seen = BTreeSet::new();
+        self.components.retain(|component| seen.insert(component.clone()));
+        self
+    }
+
+    /// `NAME VERSION` for each component, and `?PART` for each unknown part.
+    #[cfg(test)]
+    fn summary(&self) -> String {
+        let known =
+            self.components.iter().map(|component| format!("{} {}", component.name, component.version));
+        let unknown =
+            self.unknown.iter().map(|unknown| format!("?{}", unknown.part.as_deref().unwrap_or_default()));
+        known.chain(unknown).collect::<Vec<_>>().join(", ")
     }
 }

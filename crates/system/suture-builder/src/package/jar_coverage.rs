@@ -40,7 +40,11 @@ impl Jars {
         if let Some(DebianSource(package)) = source {
             return watched(&mut |_| (), |watch, _| debian::of_binary_update(watch, package, to, origins));
         }
-        let fixed = Release::of_maven(&format!("{package}:{to}")).ok_or_else(unknown)?.fetch(
+        let path = self.path.to_string_lossy();
+        let classifier = super::contents::classifier(&path, version)
+            .map(|name| format!(":jar:{name}"))
+            .unwrap_or_default();
+        let fixed = Release::of_maven(&format!("{package}:{to}{classifier}")).ok_or_else(unknown)?.fetch(
             version,
             origins,
             &mut |_| (),

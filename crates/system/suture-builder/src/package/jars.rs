@@ -39,9 +39,14 @@ pub struct Jars {
 }
 
 impl Release {
-    /// The release that `GROUP:ARTIFACT:VERSION` names.
+    /// The release that `GROUP:ARTIFACT:VERSION[:jar:CLASSIFIER]` names.
     pub fn of_maven(coordinates: &str) -> Option<Self> {
         Coordinates::parse(coordinates).map(|own| Self::Maven(own, None))
+    }
+
+    /// The coordinates of a component, with the classifier that the path of its jar has.
+    pub fn coordinates(component: &Component, path: &str) -> String {
+        super::maven::coordinates(component, path)
     }
 
     /// The release of a jar that is there.
@@ -51,7 +56,7 @@ impl Release {
                 BuildError::Package(PackageError::NoPackage { .. } | PackageError::ToolMissing { .. })
                 | BuildError::Failed { .. },
             ) => {
-                let coordinates = Coordinates::of_jar(&program.content)
+                let coordinates = Coordinates::of_jar(&program.content, &program.file.to_string_lossy())
                     .ok_or(PackageError::UnknownJar { file: program.file })?;
                 Ok(Self::Maven(coordinates, Some(program.content)))
             }

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use suture_classes::jar::Jar;
+use suture_fleet_api::software::Component;
 
+use super::contents::{Contents, classifier};
 use super::tool;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
@@ -14,37 +16,40 @@ use crate::patch;
 
 const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0";
 
-/// One version of a jar: its group, its name and that version. No part has a character with a meaning in XML or in a path.
+/// One version of a jar: its group, its name, that version, and its classifier. No part has a character with a meaning in XML or in a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Coordinates([String; 3]);
+pub struct Coordinates([String; 3], Option<String>);
 
 impl fmt::Display for Coordinates {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.join(":"))
+        f.write_str(&self.0.join(":"))?;
+        self.1.iter().try_for_each(|classifier| write!(f, ":jar:{classifier}"))
     }
 }
 
 impl Coordinates {
-    /// Reads `GROUP:ARTIFACT:VERSION`.
+    /// Reads `GROUP:ARTIFACT:VERSION[:jar:CLASSIFIER]`.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let is_plain = |part: &String| {
+        let is_plain = |part: &str| {
             part.starts_with(|first: char| first.is_ascii_alphanumeric())
                 && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_+".contains(&byte))
         };
-        let parts: [String; 3] = text.split(':').map(str::to_owned).collect::<Vec<_>>().try_into().ok()?;
-        parts.iter().all(is_plain).then_some(Self(parts))
+        let parts: Vec<_> =
+            text.split(':').map(|part| is_plain(part).then_some(part)).collect::<Option<_>>()?;
+        match parts.split_first_chunk()? {
+            (main, []) => Some(Self(main.map(str::to_owned), None)),
+            (main, ["jar", classifier]) => {
+                Some(Self(main.map(str::to_owned), Some((*classifier).to_owned())))
+            }
+            _ => None,
+        }
     }
 
-    /// Those that Maven has written into a jar, unless it has merged several.
-    pub(super) fn of_jar(content: &[u8]) -> Option<Self> {
-        let jar = Jar::open(content, content.len() as u64).ok()?;
-        let record = jar.maven_record()?;
-        Self::parse(&format!(
-            "{}:{}:{}",
-            record.get("groupId")?,
-            record.get("artifactId")?,
-            record.get("version")?
-        ))
+    /// Those that Maven has written into a jar.
+    pub(super) fn of_jar(content: &[u8], path: &str) -> Option<Self> {
+        let (components, ..) =
+            Contents::of_jar(&Jar::open(content, content.len() as u64).ok()?, path).into_parts();
+        Self::parse(&coordinates(components.first()?, path))
     }
 
     pub(super) fn name(&self) -> String {
@@ -56,7 +61,7 @@ impl Coordinates {
     }
 
     fn file(&self) -> String {
-        format!("{}-{}.jar", self.0[1], self.0[2])
+        format!("{}.jar", [&self.0[1..], self.1.as_slice()].concat().join("-"))
     }
 
     /// Puts this jar with those that it needs into a directory. Returns its path, and the content of the version `to`.
@@ -68,10 +73,11 @@ impl Coordinates {
     ) -> Result<(PathBuf, Vec<u8>), BuildError> {
         let fixed = self.in_version(to)?;
         let [group, artifact, version] = &self.0;
+        let classifier = self.1.as_deref().unwrap_or_default();
         let project = format!(
             "<project><modelVersion>4.0.0</modelVersion><groupId>suture</groupId><artifactId>fix</artifactId><version>1</version>\
              <dependencies><dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId><version>{version}</version>\
-             </dependency></dependencies></project>"
+             <classifier>{classifier}</classifier></dependency></dependencies></project>"
         );
         let failed = || BuildError::doing("fetching the jars");
         std::fs::write(into.join("pom.xml"), project).map_err(failed())?;
@@ -120,12 +126,19 @@ impl Coordinates {
 
     fn in_version(&self, to: &str) -> Result<Self, PackageError> {
         let other = Self::parse(&format!("{}:{to}", self.name())).filter(|_| to != "candidate");
-        other.ok_or_else(|| self.missing(to, "that is no version of Maven".to_owned()))
+        other
+            .map(|other| Self(other.0, self.1.clone()))
+            .ok_or_else(|| self.missing(to, "that is no version of Maven".to_owned()))
     }
 
     fn missing(&self, to: &str, said: String) -> PackageError {
         PackageError::NoJar { jar: self.to_string(), to: to.to_owned(), said }
     }
+}
+
+pub(super) fn coordinates(Component { name, version, .. }: &Component, path: &str) -> String {
+    let classifier = classifier(path, version).map(|classifier| format!(":jar:{classifier}"));
+    format!("{name}:{version}{}", classifier.unwrap_or_default())
 }
 
 /// Runs goals of the plugin. The inner error is what Maven says.

@@ -4,7 +4,7 @@ use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
 
 use jiff::Timestamp;
-use suture_builder::{Ownership, Replaced};
+use suture_builder::{Contents, Ownership, Replaced};
 use suture_fleet_api::software::{Gap, LoadedFile};
 use suture_os::process;
 
@@ -15,9 +15,14 @@ pub(super) fn started(pid: i32) -> Timestamp {
     let program = process::program(pid).ok();
     let parent =
         |pid: &i32| process::forked_from(*pid).filter(|parent| process::program(*parent).ok() == program);
-    let now = Timestamp::now();
     let age = std::iter::successors(Some(pid), parent).filter_map(process::age).max();
-    age.and_then(|age| now.checked_sub(age).ok()).unwrap_or(Timestamp::UNIX_EPOCH)
+    age.and_then(|age| Timestamp::now().checked_sub(age).ok()).unwrap_or(Timestamp::UNIX_EPOCH)
+}
+
+/// Whether a file has changed since a process was started. That time is known to two ticks.
+pub(super) fn has_changed(file: &Metadata, started: Timestamp) -> bool {
+    file.ctime().saturating_mul(1000).saturating_add(file.ctime_nsec() / 1_000_000)
+        > started.as_millisecond() + 20
 }
 
 /// When a file of a process was removed from its path.
@@ -34,10 +39,16 @@ pub(super) fn replaced(file: &Metadata, pid: i32) -> Replaced {
 pub(super) fn attribute(file: &mut LoadedFile, ownership: Ownership, is_replaced: bool) {
     let (reason, remedy) = match ownership {
         Ownership::Packaged { package, source_version, replaced_by } => {
+            // The package is all that there is to know about a file without other components.
+            file.gaps.retain(|gap| gap.reason != Contents::UNIDENTIFIED);
             file.components.insert(0, package);
             (file.source_version, file.replaced_by) = (source_version, replaced_by);
             return;
         }
+        Ownership::Unpackaged if is_replaced && file.components.is_empty() => (
+            "the file was deleted or replaced, and no installed package lists it".to_owned(),
+            RESTART.to_owned(),
+        ),
         Ownership::Unpackaged => return,
         Ownership::Unverified(package) if is_replaced => (
             format!(
@@ -50,8 +61,6 @@ pub(super) fn attribute(file: &mut LoadedFile, ownership: Ownership, is_replaced
             format!("remove any diversion, run `apt-get reinstall {package}`, and {RESTART}"),
         ),
     };
-    if file.components.is_empty() {
-        file.gaps.clear();
-    }
+    file.gaps.retain(|gap| gap.reason != Contents::UNIDENTIFIED);
     file.gaps.push(Gap::new(&file.path, reason, remedy));
 }

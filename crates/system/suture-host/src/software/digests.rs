@@ -66,6 +66,13 @@ impl Digests {
     }
 }
 
+/// The digest by which the operator names a file without a build-id.
+pub(super) fn sha256(file: &File) -> io::Result<String> {
+    use sha2::Digest as _;
+    let mut digest = sha2::Sha256::new();
+    stream(file, |bytes| digest.update(bytes)).map(|()| hex::encode(digest.finalize()))
+}
+
 /// Changes whenever the content of a file does.
 pub(super) fn stamp(file: &Metadata) -> String {
     format!("{} {} {} {} {}", file.dev(), file.ino(), file.len(), file.ctime(), file.ctime_nsec())

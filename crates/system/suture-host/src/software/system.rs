@@ -1,69 +1,71 @@
 //! Identifies the files that the processes of one system have loaded: of this machine, or of a container.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read as _};
+use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
-use suture_builder::{Database, contained};
+use suture_builder::{Contents, Database, Ownership, Replaced};
 use suture_fleet_api::software::{Gap, LoadedFile, Service};
-use suture_jvm::Jvm;
+use suture_jvm::{Archive, Jvm, Sources, Window};
 use suture_livepatch::modules::Module;
 use suture_process::TargetProcess;
 
 use super::digests::{self, Digests};
-use super::{DELETED, debian};
+use super::scripts::{self, Script};
+use super::settings::Settings;
+use super::{DELETED, debian, jars};
 
 /// What Suture loads into a JVM is no part of the service. It may be of another release, so its build says nothing.
 const JVM_AGENT: &str = "/suture-agent.so";
+const PATCH_IMAGE: &str = "/memfd:suture:";
+const ACCEPT: &str = "check it with another scanner, and accept the gap in /etc/suture/scan.toml";
 
 pub(super) struct System<'s> {
     pub(super) database: Database,
     /// The files of a plain chroot are seen with this directory before them.
     prefix: String,
+    pub(super) settings: &'s Settings,
     digests: &'s mut Digests,
     /// By path and stamp. Most files are in many processes.
     known: BTreeMap<[String; 2], Vec<LoadedFile>>,
 }
 
 impl<'s> System<'s> {
-    pub(super) fn new(root: &Path, digests: &'s mut Digests) -> Self {
+    pub(super) fn new(root: &Path, settings: &'s Settings, digests: &'s mut Digests) -> Self {
         let prefix =
             fs::read_link(root).unwrap_or_default().to_string_lossy().trim_end_matches('/').to_owned();
-        Self { database: Database::read(root), prefix, digests, known: BTreeMap::new() }
+        Self { database: Database::read(root), prefix, settings, digests, known: BTreeMap::new() }
     }
 
     /// The files of a process, and its gaps.
     pub(super) fn examine(&mut self, target: &TargetProcess) -> Service {
-        let (mut service, jvm) = (Service::default(), Jvm::of(target.pid));
-        let mut modules: Vec<_> = target.modules.iter().filter(|module| !module.is_vdso()).collect();
-        modules.retain(|module| jvm.is_none() || !module.path.ends_with(JVM_AGENT));
+        let (mut service, jvm) = (Service::default(), Jvm::of(target.pid).map(|jvm| jvm.sources()));
+        let is_ours =
+            |path: &str| path.starts_with(PATCH_IMAGE) || jvm.is_some() && path.ends_with(JVM_AGENT);
+        let mut modules: Vec<_> =
+            target.modules.iter().filter(|module| !module.is_vdso() && !is_ours(&module.path)).collect();
         modules.sort_by_key(|module| (!module.is_executable || module.is_interpreter, &module.path));
         for module in modules {
             let build = module.build_id.clone().unwrap_or_default();
             let blank = LoadedFile { path: self.inside(&module.path), build, ..LoadedFile::default() };
-            let found = self.module(target, module, &blank);
+            let found = self.module(target, module, &blank, jvm.as_ref());
             service.files.extend(found.unwrap_or_else(|error| vec![unreadable(blank, &error)]));
         }
-        if let Some(jvm) = jvm {
-            let jars = jvm.jars();
-            for (path, file) in jvm.archives() {
-                let parts = jars.iter().filter(|jar| jar.path.split("!/").next() == Some(&path)).map(|jar| {
-                    let content = jvm.jar_content(jar.path.trim_end_matches(DELETED));
-                    let components = content.map(|(_, content)| contained(&content)).unwrap_or_default();
-                    LoadedFile {
-                        path: self.inside(&jar.path),
-                        build: jar.build_id.clone(),
-                        components,
-                        ..LoadedFile::default()
-                    }
-                });
-                let (parts, blank) =
-                    (parts.collect(), LoadedFile { path: self.inside(&path), ..LoadedFile::default() });
-                let found =
-                    self.identify(target.pid, &blank.path, &file, path.ends_with(DELETED), || Ok(parts));
-                service.files.extend(found.unwrap_or_else(|error| vec![unreadable(blank, &error)]));
-            }
+        for Archive { path, file, .. } in jvm.iter().flat_map(|sources| &sources.archives) {
+            let (settings, blank) =
+                (self.settings, LoadedFile { path: self.inside(path), ..LoadedFile::default() });
+            let read = || jars::read(file, &blank.path, settings);
+            let found = self.identify(target.pid, &blank.path, file, path.ends_with(DELETED), read);
+            service.files.extend(found.unwrap_or_else(|error| vec![unreadable(blank, &error)]));
+        }
+        service.gaps.extend(jvm.iter().flat_map(|sources| jars::gaps(sources, target.pid)));
+        service.main = jvm.as_ref().map(|sources| format!("{:.200}", sources.main)).unwrap_or_default();
+        service.gaps.extend(other_code(target));
+        match self.script(target) {
+            Ok(script) => service.files.extend(script),
+            Err(gap) => service.gaps.push(gap),
         }
         service
     }
@@ -73,19 +75,55 @@ impl<'s> System<'s> {
         target: &TargetProcess,
         module: &Module,
         blank: &LoadedFile,
+        jvm: Option<&Sources>,
     ) -> io::Result<Vec<LoadedFile>> {
         let mut mappings = target.mappings().iter().filter(|mapping| mapping.range.end > module.range.start);
         let mapping = mappings
             .find(|mapping| mapping.path.as_ref() == Some(&module.path))
             .ok_or(io::ErrorKind::NotFound)?;
-        let file = target.mapped_file(mapping)?;
-        self.identify(target.pid, &blank.path, &file, mapping.deleted, || {
-            let mut content = Vec::new();
-            if module.is_executable {
-                digests::stream(&file, |bytes| content.extend_from_slice(bytes))?;
-            }
-            Ok(vec![LoadedFile { components: contained(&content), ..blank.clone() }])
-        })
+        let (file, settings) = (target.mapped_file(mapping)?, self.settings);
+        let mut found = self.identify(target.pid, &blank.path, &file, mapping.deleted, || {
+            let contents = Contents::of_elf(&Window::of(&file)?, file.metadata()?.len());
+            Ok(vec![settings.complete(blank, contents, || digests::sha256(&file).unwrap_or_default())])
+        })?;
+        let is_of_jar = |sources| !module.is_executable && jars::is_unpacked(&file, sources);
+        found.retain(|library| !library.components.is_empty() || !jvm.is_some_and(is_of_jar));
+        Ok(found)
+    }
+
+    /// The script of a process. Only a package can identify it.
+    fn script(&mut self, target: &TargetProcess) -> Result<Option<LoadedFile>, Gap> {
+        let gap = |subject: &str| {
+            Gap::new(subject, "it runs a script, of which only the interpreter is checked", ACCEPT)
+        };
+        let shown = |link: String| self.inside(&fs::read_link(link).unwrap_or_default().to_string_lossy());
+        let absolute = |path: &str| {
+            Path::new(&shown(format!("/proc/{}/cwd", target.pid))).join(path).display().to_string()
+        };
+        let is_script = |path: &str| {
+            let mut start = [0; 2];
+            self.database.open(&absolute(path)).is_some_and(|mut file| file.read_exact(&mut start).is_ok())
+                && start == *b"#!"
+        };
+        let path = match scripts::script(target, is_script) {
+            None => return Ok(None),
+            Some(Script::File(path)) => absolute(&path),
+            Some(Script::Input | Script::Other) => return Err(gap(&super::name(target.pid))),
+        };
+        let file = self.database.open(&path).ok_or_else(|| gap(&path))?;
+        let path = shown(format!("/proc/self/fd/{}", file.as_raw_fd()));
+        // The interpreter has read the file at its start, so a later file says nothing.
+        let started = debian::started(target.pid);
+        let is_current = file.metadata().is_ok_and(|file| !debian::has_changed(&file, started));
+        let replaced = (!is_current).then_some(Replaced::After(started.as_second()));
+        let ownership =
+            self.database.identify(&path, || self.digests.md5(&file).filter(|_| is_current), replaced);
+        if ownership == Ownership::Unpackaged {
+            return Err(gap(&path));
+        }
+        let mut script = LoadedFile { path, ..LoadedFile::default() };
+        debian::attribute(&mut script, ownership, !is_current);
+        script.gaps.pop().map_or(Ok(Some(script)), Err)
     }
 
     /// Adds the package to what `read` finds in a file: the file itself, and then the jars in it.
@@ -127,6 +165,18 @@ impl<'s> System<'s> {
             .unwrap_or(path)
             .replace(DELETED, "")
     }
+}
+
+/// The executable files that are no modules, such as the assemblies of .NET.
+fn other_code(target: &TargetProcess) -> BTreeSet<Gap> {
+    // Compilers at run time keep their code in shared or anonymous files.
+    let code = target.mappings().iter().filter(|mapping| mapping.executable && !mapping.shared);
+    let paths = code.filter_map(|mapping| mapping.path.as_ref()).filter(|path| {
+        path.starts_with('/')
+            && !["/memfd:", "/dev/", "/anon_hugepage"].iter().any(|start| path.starts_with(start))
+            && target.modules.iter().all(|module| module.path != **path)
+    });
+    paths.map(|path| Gap::new(path, "it is mapped as code, and is no 64-bit ELF file", ACCEPT)).collect()
 }
 
 fn unreadable(file: LoadedFile, error: &io::Error) -> LoadedFile {

@@ -1,0 +1,152 @@
+//! The crates of a Rust program or library, from the record of cargo-auditable, or else from source paths.
+
+use std::collections::BTreeSet;
+use std::io::{BufReader, Read as _};
+
+use serde::Deserialize;
+use suture_fleet_api::software::Ecosystem::Cargo;
+
+use super::elf::{Elf, Match};
+use super::{Contents, PARTS_MAX, Remedy};
+
+const RECORD: &str = ".dep-v0";
+const RECORD_BYTES_MAX: u64 = 8 << 20;
+/// It is followed by `INDEX/NAME-VERSION`.
+const REGISTRY: &[u8] = b"/registry/src/";
+const GIT: &[u8] = b"/git/checkouts/";
+/// A compilation unit is named `FILE/@/CRATE.HASH`.
+const UNIT: &[u8] = b".rs/@/";
+/// The standard library and its dependencies.
+const OF_TOOLCHAIN: [&str; 3] = ["library/", "/rustc/", "/rust/deps/"];
+
+#[derive(Deserialize)]
+struct Record {
+    packages: Vec<Package>,
+}
+
+#[derive(Deserialize)]
+struct Package {
+    name: String,
+    version: String,
+    #[serde(default)]
+    kind: String,
+}
+
+/// Where the source of a compilation unit is from.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    Toolchain,
+    Workspace,
+    Registry,
+    Elsewhere,
+}
+
+pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
+    if let Some(record) = record(elf) {
+        for package in record.packages.iter().filter(|package| package.kind != "build") {
+            found.add(Cargo, &package.name, &package.version);
+        }
+        return;
+    }
+    let (mut is_rust, mut in_panics) = (elf.offset(RECORD).is_some(), BTreeSet::new());
+    elf.search(".comment", &[b"rustc version"], |_| is_rust = true);
+    let mut whole = elf.search(".rodata", &[REGISTRY, b"library/core/src/"], |place| {
+        is_rust |= place.needle != REGISTRY;
+        note_crate(&place, &mut in_panics);
+    });
+    if !is_rust && in_panics.is_empty() {
+        return;
+    }
+    let (mut in_debug, mut sources) = (BTreeSet::new(), BTreeSet::new());
+    // A crate that is only inlined has no unit, but the line tables name its files.
+    for section in [".debug_str", ".debug_line", ".debug_line_str"] {
+        whole = whole.and(elf.search(section, &[REGISTRY, GIT, UNIT], |place| match place.needle {
+            GIT => _ = sources.insert(Source::Elsewhere),
+            UNIT => _ = sources.insert(source(place.before)),
+            _ => note_crate(&place, &mut in_debug),
+        }));
+    }
+    for (name, version) in in_panics.union(&in_debug) {
+        found.add(Cargo, name, version);
+    }
+    // A profile can leave out the debug information of dependencies alone.
+    let covers_dependencies =
+        in_panics.is_subset(&in_debug) && (in_panics.is_empty() || sources.contains(&Source::Registry));
+    if sources.contains(&Source::Elsewhere) {
+        let reason = "it has crates from Git or from directories, whose versions are not recorded";
+        found.lacks(None, reason, Remedy::Advice("build it with `cargo auditable build`"));
+    } else if whole.is_none()
+        || !sources.contains(&Source::Workspace)
+        || !covers_dependencies
+        || in_debug.is_empty()
+    {
+        let remedy = "build it with `cargo auditable build`, or deploy it with its debug information";
+        found.lacks(None, "the Rust program has no complete list of its crates", Remedy::Advice(remedy));
+    }
+}
+
+fn record(elf: &Elf<'_>) -> Option<Record> {
+    let section = elf.section(RECORD)?;
+    let json = flate2::read::ZlibDecoder::new(section.as_slice()).take(RECORD_BYTES_MAX);
+    serde_json::from_reader(BufReader::new(json)).ok()
+}
+
+fn source(before: &[u8]) -> Source {
+    let path = String::from_utf8_lossy(before.rsplit(|byte| *byte == 0).next().unwrap_or_default());
+    match &*path {
+        path if OF_TOOLCHAIN.iter().any(|start| path.starts_with(start)) => Source::Toolchain,
+        path if path.contains("/registry/src/") => Source::Registry,
+        path if path.starts_with(['/', '.']) || path.contains("vendor/") => Source::Elsewhere,
+        _ => Source::Workspace,
+    }
+}
+
+fn note_crate(place: &Match<'_>, crates: &mut BTreeSet<(String, String)>) {
+    let parse = || {
+        let directory = str::from_utf8(place.after.split(|byte| matches!(byte, b'/' | 0)).nth(1)?).ok()?;
+        let (name, version) = directory.split_at(directory[..directory.find('.')?].rfind('-')?);
+        version[1..].starts_with(char::is_numeric).then(|| (name.to_owned(), version[1..].to_owned()))
+    };
+    if place.needle == REGISTRY && crates.len() < PARTS_MAX {
+        crates.extend(parse());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::elf::tests::file;
+    use super::*;
+
+    fn summary(sections: &[(&str, &[u8])]) -> String {
+        let file = file(sections);
+        Contents::of_elf(&file, file.len() as u64).summary()
+    }
+
+    #[test]
+    fn paths_are_complete_only_with_the_debug_information_of_all_crates() {
+        let panics = (".rodata", &b"/c/registry/src/i/sha-1-0.9.8-rc.1/src/lib.rs"[..]);
+        let (main, unit) = ("src/main.rs/@/app.1", "/c/registry/src/i/sha-1-0.9.8-rc.1/src/lib.rs/@/sha1.1");
+        for (strings, expected) in [
+            (vec![], ", ?"),
+            (vec!["library/std/src/lib.rs/@/std.1", unit], ", ?"),
+            (vec![main], ", ?"),
+            (vec![main, unit, "/c/registry/src/i/tiny-1.0.0"], ", tiny 1.0.0"),
+            (vec![main, unit, "/app/vendor/b/src/lib.rs/@/b.1"], ", ?"),
+        ] {
+            let found = summary(&[panics, (".debug_str", strings.join("\0").as_bytes())]);
+            assert_eq!(found, format!("sha-1 0.9.8-rc.1{expected}"), "{strings:?}");
+        }
+    }
+
+    #[test]
+    fn the_record_of_cargo_auditable_is_complete_unless_it_is_damaged() {
+        let json = br#"{"packages":[{"name":"a","version":"1.0.0","source":"local","root":true},
+            {"name":"cc","version":"1.2.0","source":"crates.io","kind":"build"}]}"#;
+        let mut record = Vec::new();
+        flate2::read::ZlibEncoder::new(&json[..], flate2::Compression::fast())
+            .read_to_end(&mut record)
+            .unwrap();
+        assert_eq!(summary(&[(RECORD, &record)]), "a 1.0.0");
+        assert_eq!(summary(&[(RECORD, &record[..40])]), "?");
+    }
+}
