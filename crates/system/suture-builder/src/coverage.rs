@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use suture_text::page::listed;
 
 /// The extensions of the files that a build compiles, or that control the build.
-const COMPILED: [&str; 36] = [
-    "c", "cc", "cpp", "cxx", "h", "hh", "hpp", "hxx", "inc", "inl", "ipp", "tcc", "def", "s", "asm", "y",
-    "yy", "l", "ll", "rs", "go", "java", "scala", "kt", "proto", "ac", "am", "m4", "mk", "cmake", "map",
-    "sym", "num", "symbols", "gradle", "gperf",
+const COMPILED: [&str; 34] = [
+    "c", "cc", "cpp", "cxx", "h", "hh", "hpp", "hxx", "lex", "inl", "ipp", "tcc", "def", "s", "asm", "y",
+    "yy", "l", "ll", "rs", "go", "java", "scala", "kt", "proto", "ac", "am", "mk", "cmake", "sym", "num",
+    "symbols", "gradle", "gperf",
 ];
 const BUILD_FILES: [&str; 8] = [
     "makefile",
