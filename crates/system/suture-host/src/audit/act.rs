@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     fn act() -> Arc<Act> {
-        Act::new("test.act")
+        Act::new("test.act", true)
     }
 
     #[test]
