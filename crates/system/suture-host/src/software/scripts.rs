@@ -52,7 +52,7 @@ fn language(file: &str) -> Option<&'static str> {
     SHELLS.into_iter().chain(LANGUAGES).find(|known| *known == name)
 }
 
-/// `None` for other programs, for interactive use, for a shell that only runs commands, and for the callers of this scan.
+/// `None` for other programs, for interactive use, for a shell that runs commands for another process, and for the callers of this scan.
 ///
 /// `is_script` tells whether a path of the process is a file that begins with `#!`.
 pub(super) fn script(target: &TargetProcess, is_script: impl Fn(&str) -> bool) -> Option<Script> {
@@ -65,7 +65,7 @@ pub(super) fn script(target: &TargetProcess, is_script: impl Fn(&str) -> bool) -
     let is_terminal =
         |input: &Path| input.starts_with("/dev/pts") || input.to_string_lossy().starts_with("/dev/tty");
     match of_arguments(name, &text(pid, "cmdline")) {
-        Script::Input | Script::Other if SHELLS.contains(&name) => None,
+        Script::Input | Script::Other if SHELLS.contains(&name) && !leads_service(pid) => None,
         Script::Input
             if fs::read_link(format!("/proc/{pid}/fd/0")).is_ok_and(|input| is_terminal(&input)) =>
         {
@@ -108,6 +108,13 @@ fn executed(target: &TargetProcess) -> Option<String> {
     let end = target.mappings().iter().find(|mapping| mapping.range.contains(address))?.range.end;
     let bytes = target.memory().read_vec(address, (end - address).min(4096)).ok()?;
     Some(std::ffi::CStr::from_bytes_until_nul(&bytes).ok()?.to_string_lossy().into_owned())
+}
+
+/// Whether a process is the main one of a service of systemd, and not a caller of this one.
+pub fn leads_service(pid: i32) -> bool {
+    Stat::of(pid).is_ok_and(|stat| super::name(stat.parent) == "systemd")
+        && text(pid, "cgroup").lines().any(|line| line.ends_with(".service"))
+        && !is_caller(pid)
 }
 
 /// Whether a process is an ancestor of this one, or a subshell of an ancestor.
