@@ -66,6 +66,15 @@ impl Listeners {
     }
 }
 
+/// Whether `suture` has started a process in a network of its own, as it does for a rehearsal or a build.
+pub(crate) fn is_sandboxed(pid: i32) -> bool {
+    const DEPTH_MAX: usize = 64;
+    let network = |pid: i32| fs::read_link(format!("{}/ns/net", directory(pid))).ok();
+    let ancestors = std::iter::successors(Some(pid), |pid| Some(process::Stat::of(*pid).ok()?.parent));
+    let mut starters = ancestors.take(DEPTH_MAX).filter(|pid| process::name(*pid) == "suture");
+    starters.any(|starter| network(starter).zip(network(pid)).is_some_and(|(outer, inner)| outer != inner))
+}
+
 /// After `pthread_exit` in `main`, only the other threads have descriptors and namespaces.
 fn directory(pid: i32) -> String {
     let is_alive = |directory: &String| fs::read_link(format!("{directory}/ns/net")).is_ok();

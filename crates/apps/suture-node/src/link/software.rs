@@ -11,7 +11,7 @@ use suture_fleet_api::listing::{Instance, Listing};
 use suture_fleet_api::software::{Gap, Linked, Service};
 
 use super::Link;
-use crate::listeners::Listeners;
+use crate::listeners::{Listeners, is_sandboxed};
 use crate::observe;
 use crate::worker::Request;
 use crate::workers::Workers;
@@ -99,7 +99,7 @@ fn other_daemons(listeners: &mut Listeners, rules: &[PatchRule]) -> (Vec<Daemon>
         let process = observe::process(pid, Vec::new(), Vec::new());
         let is_named =
             rules.iter().filter(|rule| rule.may_be_for(&process)).map(PatchRule::names_processes).max();
-        if is_named != Some(true) && Some(&process.program) != suture.as_ref() {
+        if is_named != Some(true) && Some(&process.program) != suture.as_ref() && !is_sandboxed(pid) {
             daemons.push(Daemon { pid, has_rule: is_named.is_some() });
             leaders.entry((process.program, sockets)).or_insert(pid);
         }

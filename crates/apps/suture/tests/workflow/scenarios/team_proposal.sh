@@ -42,4 +42,5 @@ eventually exits 0 suture exposure
 advisory RUSTSEC-2099-0002 crates.io answer 0.0.0-0 1.0.1
 exits 0 suture builder --once --json
 json '[.proposals[].name | endswith("_2")] == [true]'
-eventually exits 0 suture exposure RUSTSEC-2099-0002
+# The unpatched copies of its rehearsal were no daemons of the node.
+exits 0 suture exposure RUSTSEC-2099-0002
