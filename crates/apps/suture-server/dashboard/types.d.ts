@@ -20,6 +20,13 @@ export type ActivationView = {
   progress?: Progress | null;
 };
 
+export type AdvisorySource = {
+  count: number;
+  ecosystem: string;
+  fetched: string;
+  newest?: string | null;
+};
+
 export type Approvals = {
   missing: Array<string>;
   present: Array<string>;
@@ -46,6 +53,7 @@ export type Decider = "group" | "server";
 export type Desired = "on" | "dark" | "off" | "removed";
 
 export type ExposureView = {
+  scan?: ScanSummary | null;
   unchecked?: Array<string> | null;
   vulnerabilities: Array<VulnerabilityView>;
 };
@@ -133,6 +141,7 @@ export type NodeView = Node & {
   audit?: MemoryAudit | null;
   cloned?: string | null;
   machine?: string | null;
+  member_of?: Array<string>;
   patches: Array<string>;
   state: NodeState;
   version?: string | null;
@@ -172,10 +181,13 @@ export type ProcessView = {
 export type Progress = "arming" | "committed" | "decided" | "calling-off" | "called-off" | "active";
 
 export type Proposal = {
+  absent?: Array<string>;
   builds: Array<string>;
+  closed?: Array<string>;
   is_answered?: boolean;
   name: string;
   progress: Readiness;
+  skipped?: Record<string, Array<number>>;
   subject: string;
   title: string;
   vulnerabilities: Array<string>;
@@ -249,6 +261,13 @@ export type RolloutView = RolloutSummary & {
   watch_left?: number | null;
 };
 
+export type ScanSummary = {
+  accepted: Array<string>;
+  at: string;
+  deferred: number;
+  sources: Array<AdvisorySource>;
+};
+
 export type SignalKind = "unknown" | "gauge" | "counts" | {
   histogram: Array<number>;
 };
@@ -284,9 +303,14 @@ export type VoterView = {
 };
 
 export type VulnerabilityView = Counts & {
+  accepted?: Record<string, number>;
+  aliases?: Array<string>;
   bundles: Array<string>;
   id: string;
+  next?: Array<string>;
+  not_affected?: Record<string, number>;
   processes: Array<ProcessView>;
   rollouts: Array<string>;
+  severity?: string;
   title: string;
 };

@@ -38,7 +38,7 @@ fn text(view: &ExposureView, look: &Look) -> String {
             || known.counts == Counts::default() && !known.not_affected.is_empty()
     };
     let shown = view.vulnerabilities.iter().filter(|known| !is_apart(known));
-    let mut texts: Vec<_> = shown.map(|known| vulnerability(known, look)).collect();
+    let mut texts: Vec<_> = shown.map(|known| vulnerability(known, view.is_incomplete(), look)).collect();
     let mut page = Page::new(*look);
     match (&view.scan, &view.unchecked) {
         _ if !texts.is_empty() => {}
@@ -116,11 +116,13 @@ fn age(at: Timestamp) -> String {
     format!("{age} ago")
 }
 
-fn vulnerability(own: &VulnerabilityView, look: &Look) -> String {
+fn vulnerability(own: &VulnerabilityView, has_gaps: bool, look: &Look) -> String {
     let Counts { exposed, unknown, patched, fixed } = own.counts;
     let (verdict, tone) = match (exposed, unknown, patched + fixed) {
         (1.., ..) => ("is open", Tone::Bad),
         (0, 1.., _) => ("may be open", Tone::Warn),
+        (0, 0, 0) if has_gaps => ("is in no process that was checked", Tone::Warn),
+        (0, 0, _) if has_gaps => ("is closed where it was checked", Tone::Warn),
         (0, 0, 0) => ("is in no process that the nodes report", Tone::Plain),
         (0, 0, _) => ("is closed", Tone::Good),
     };

@@ -11,7 +11,7 @@ use suture_fleet_api::proposal::{Proposal, Readiness, Search};
 use suture_fleet_api::scan::{ComponentFinding, FileScan, Impact, Scan, Vulnerability};
 use suture_fleet_api::software::{Acceptance, Component, Ecosystem, Gap, LoadedFile, Service};
 
-use crate::world::{HOUR, World};
+use crate::world::{HOUR, World, replayed};
 
 pub(crate) fn service(builds: &[&str]) -> Service {
     let file = |build: &&str| LoadedFile { build: (*build).into(), ..LoadedFile::default() };
@@ -179,6 +179,10 @@ fn a_patch_closes_only_what_was_built_and_only_where_it_runs() {
     world.act("operator", ready).unwrap();
     assert!(one(&world, "CVE-1").next.contains("`suture approve web-2`"));
     world.report("a", patched).unwrap();
+    assert_eq!(counts(&world, "GO-2"), [2, 0, 0, 0], "an earlier patch with the same dossier may stand in");
+    world.start("fix", "").unwrap();
+    world.run(15);
+    world.report("a", patched).unwrap();
     let expected = [[1, 0, 1, 0], [1, 0, 1, 0], [0, 0, 0, 2], [2, 0, 0, 0], [2, 0, 0, 0]];
     assert_eq!(findings.map(|(id, ..)| counts(&world, id)), expected);
 
@@ -289,4 +293,23 @@ fn a_builder_of_an_earlier_release_still_reports_its_findings() {
     assert_eq!(counts(&world, "CVE-1"), [2, 0, 0, 0]);
     upload(&mut world, scan_of(&["old"], &[]));
     assert_eq!((&*gaps(&world), counts(&world, "CVE-1")), ("", [0; 4]));
+}
+
+#[test]
+fn a_stored_scan_still_matches_its_entry_in_the_log() {
+    let read = |name: &str| {
+        std::fs::read_to_string(format!(
+            "{}/../../../fixtures/released/team/{name}",
+            env!("CARGO_MANIFEST_DIR")
+        ))
+        .unwrap()
+    };
+    let records = read("records.jsonl");
+    let entry = records.lines().find(|line| line.starts_with("{\"scanned\"")).unwrap();
+    let mut fleet = replayed(&[serde_json::from_str(entry).unwrap()]);
+    fleet.restore_scan(ReceivedScan::decode(read("scan.json").as_bytes()));
+    assert_eq!(
+        fleet.exposure(Some("CVE-2099-0001")).unwrap().scan.unwrap().sources[0].ecosystem,
+        "crates.io"
+    );
 }

@@ -68,6 +68,17 @@ impl<'a> Remedy<'a> {
         !self.leaves_open && self.proposal.is_none_or(|proposal| !proposal.skips(build, id))
     }
 
+    /// Whether one of these patches has exactly its changes of a build.
+    fn is_among(&self, applied: &[&Part], build: &str) -> bool {
+        self.parts.iter().filter(|part| part.old == build).all(|part| {
+            let changes = &part.footprint.changes;
+            let is_same = |other: &&Part| {
+                other.id == part.id || !changes.is_empty() && other.footprint.changes == *changes
+            };
+            applied.iter().filter(|other| other.old == build).any(is_same)
+        })
+    }
+
     /// What the node itself has found.
     fn reported(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
         let finding = group.fixes.get(self.digest)?;
@@ -130,10 +141,21 @@ impl<'a> Vulnerability<'a> {
             .max_by_key(|remedy| (remedy.rollout(node).is_some_and(is_live), remedy.rollouts.is_empty()))
     }
 
-    /// Whether one build in a group is patched or fixed, by the node's report.
-    pub(super) fn protection(&self, group: &ProcessGroup, build: &str) -> Option<Protection> {
+    /// Whether one build in a group is patched or fixed, by the node's report. The node has confirmed `applied`.
+    pub(super) fn protection(
+        &self,
+        group: &ProcessGroup,
+        build: &str,
+        applied: &[&Part],
+    ) -> Option<Protection> {
         let protection = |remedy: &Remedy<'_>| {
             let row = remedy.reported(group).or_else(|| remedy.inferred(group))?;
+            // A patch stands in for another whose dossier names the same ids, but a dossier can't name all kinds.
+            let is_in_dossier =
+                remedy.proposal.is_none() || ["CVE-", "GHSA-"].iter().any(|kind| self.id.starts_with(kind));
+            if row.state == Protection::Patched && !is_in_dossier && !remedy.is_among(applied, build) {
+                return None;
+            }
             // A node names one build for each bundle, and reports the worst state of all of its parts.
             let is_part = |part: &Part| match row.state {
                 Protection::Patched => part.old == build && group.fixes.contains_key(remedy.digest),

@@ -8,10 +8,12 @@ use suture_fleet_api::exposure::{ProcessGroup, Protection};
 use suture_fleet_api::proposal::ProposalSummary;
 use suture_fleet_api::scan::{Judged, Scan, ScanVerdict};
 use suture_fleet_api::software::{Gap, LoadedFile, Service};
+use suture_rollout::Member;
 
 use super::bundles::Vulnerability;
 use super::gaps::Gaps;
 use crate::fleet::Fleet;
+use crate::gated::GatedRollout;
 use crate::nodes::Machine;
 
 const NOT_IN_BUILD: &str = "its fix changes no code of this build";
@@ -28,6 +30,8 @@ pub(super) struct Class<'a> {
     /// Whether the scan has checked all of their code.
     pub(super) is_checked: bool,
     services: Vec<&'a Service>,
+    /// The bundles whose patches their nodes have applied on order.
+    applied: Vec<&'a str>,
 }
 
 /// The verdict on one vulnerability in one class.
@@ -87,6 +91,11 @@ impl<'a> Verdicts<'a> {
             let Some(list) = fleet.software.get(node) else { continue };
             list.listing.gaps.iter().for_each(|gap| self.gaps.add([gap], None, [node.as_str()]));
             let is_fresh = machine.report(fleet.clock).is_some() && machine.cloned.is_none();
+            let rollouts = fleet
+                .rollouts
+                .iter()
+                .filter(|rollout| rollout.state().members().get(node).is_some_and(Member::is_patched));
+            let applied: Vec<_> = rollouts.map(GatedRollout::bundle).collect();
             let covered = machine.last_groups().map(|group| (group, list.services_of(group), true));
             let others =
                 list.listing.instances.iter().filter(|instance| !instance.is_covered).map(|instance| {
@@ -107,7 +116,13 @@ impl<'a> Verdicts<'a> {
                     self.gaps.add([&gap], None, [node.as_str()]);
                 }
                 let shared: Vec<_> = services.iter().copied().map(ptr::from_ref).collect();
-                let key = (shared, [is_covered, is_fresh, is_checked], &group.fixes, &group.builds);
+                let key = (
+                    shared,
+                    [is_covered, is_fresh, is_checked],
+                    applied.clone(),
+                    &group.fixes,
+                    &group.builds,
+                );
                 let index = *known.entry(key).or_insert_with(|| {
                     self.classes.push(Class {
                         members: Vec::new(),
@@ -116,6 +131,7 @@ impl<'a> Verdicts<'a> {
                         is_fresh,
                         is_checked,
                         services,
+                        applied: applied.clone(),
                     });
                     self.classes.len() - 1
                 });
@@ -135,10 +151,13 @@ impl<'a> Verdicts<'a> {
         index: usize,
     ) {
         let group = self.classes[index].members[0].1;
+        let fixes = self.classes[index].applied.iter().filter_map(|bundle| fleet.fixes.get(bundle));
+        let applied: Vec<_> = fixes.flat_map(|fix| &fix.parts).collect();
         for service in self.classes[index].services.clone() {
             let protected = RefCell::new(BTreeMap::new());
             let is_safe = |file: &LoadedFile, id: &str| {
-                let protection = bundled.get(id).and_then(|known| known.protection(group, &file.build));
+                let protection =
+                    bundled.get(id).and_then(|known| known.protection(group, &file.build, &applied));
                 protected.borrow_mut().extend(protection.map(|state| (id.to_owned(), state)));
                 protection.is_some() || self.is_absent(fleet, &file.build, id)
             };
