@@ -22,7 +22,7 @@ fn number(text: &str) -> u64 {
 #[test]
 fn every_file_that_is_loaded_is_found() {
     let program = compile("stacks.c", &["-O2"]);
-    let process = Process::start(Command::new(&program.path).arg("deep"));
+    let process = Process::start(Command::new(&program.path).arg("deep").env_remove("LD_PRELOAD"));
     let modules = process.modules();
     let mut names: Vec<_> = modules.iter().map(|module| module.name.as_str()).collect();
     names.sort_unstable();
