@@ -41,7 +41,7 @@ fn text(view: &ExposureView, look: &Look) -> String {
     let mut texts: Vec<_> = shown.map(|known| vulnerability(known, view.is_incomplete(), look)).collect();
     let mut page = Page::new(*look);
     match (&view.scan, &view.unchecked) {
-        _ if !texts.is_empty() => {}
+        _ if !view.vulnerabilities.is_empty() => {}
         (None, None) => page
             .line("nobody has scanned the fleet yet, so vulnerabilities may be open; run `suture propose`"),
         (None, Some(_)) => {}
