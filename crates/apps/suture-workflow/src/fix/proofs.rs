@@ -9,6 +9,7 @@ use suture_fleet_api::software::Service;
 use suture_host::Failure;
 use suture_proposal::update::{Fate, Fates, Update};
 
+use crate::ecosystems::registry;
 use crate::machine::write;
 
 const FILE: &str = "/var/lib/suture/fix/unaffected.json";
@@ -51,7 +52,14 @@ impl Proofs {
             for finding in
                 scan.files.get_mut(&service.key_of(file)).into_iter().flat_map(|file| &mut file.findings)
             {
-                if matches!(&finding.impact, Impact::FixedIn(to) if proven.contains(&(finding.id.clone(), to.clone())))
+                let (Impact::FixedIn(to), Some(registry)) =
+                    (&finding.impact, registry(finding.component.ecosystem))
+                else {
+                    continue;
+                };
+                if proven
+                    .iter()
+                    .any(|(id, tried)| *id == finding.id && (tried == to || registry.is_later(tried, to)))
                 {
                     finding.impact = Impact::NotAffected("its fix changes no code that runs".to_owned());
                 }
