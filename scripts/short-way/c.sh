@@ -10,8 +10,8 @@ has_fix() { answers "$1" $port 'version\r\nquit\r\n' "fix$2"; }
 start_scripts() {
   boot slow
   types root@slow "systemd-run --quiet --unit late sh -c 'sleep 4; exec memcached -u nobody -p 11212'; suture fix late --dry-run" 3 "$cve"
-  types root@slow "systemd-run --quiet --unit never sh -c 'sleep 600; exit'; suture fix never --dry-run" 1 'it runs a script'
-  types root@slow 'suture fix --dry-run' 3 'it runs a script'
+  types root@slow "systemd-run --quiet --unit never sh -c 'sleep 600; exit'; suture fix never --dry-run" 1 'script'
+  types root@slow 'suture fix --dry-run' 3 'script'
   machines stop
 }
 

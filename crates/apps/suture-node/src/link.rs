@@ -123,7 +123,8 @@ impl Link {
         link.spawn(move |link| download::keep(link, &bundles));
         link.spawn(move |link| report::keep(link, &counters));
         link.spawn(report::sample);
-        link.spawn(software::keep);
+        let assigned = state.assigned();
+        link.spawn(move |link| software::keep(link, &assigned));
         link.spawn(trust::keep);
         Ok(link)
     }

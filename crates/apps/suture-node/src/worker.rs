@@ -11,6 +11,7 @@ use suture_agent::{Bundle, DataBoundary, Delta, SwitchOn, Verdict};
 use suture_authorization::Patch;
 use suture_host::Failure;
 use suture_host::engine::{self, Authorized, engine};
+use suture_host::listing::fixes;
 use suture_host::software;
 use suture_host::trust::{freshness, permission, trust_dir};
 use suture_patch::{Goal, Outcome, Refusal};
@@ -41,7 +42,7 @@ pub(crate) enum Request {
     /// Look for the fixes of these bundles in other builds that these processes run.
     Search { bundles: Vec<PathBuf>, processes: Vec<Candidate> },
     /// List what these processes are made of.
-    Software(Vec<i32>),
+    Software { pids: Vec<i32>, bundles: PathBuf },
     /// Compare the code of these processes with their builds and these bundles.
     Audit { bundles: Vec<PathBuf>, withdrawn: Vec<PathBuf>, pids: Vec<i32> },
 }
@@ -102,12 +103,13 @@ pub fn run(print: impl FnOnce(&str) -> Result<(), Failure>) -> Result<(), Failur
             Request::Update(request) => line(&update::work(&request)),
             Request::Audit { bundles, withdrawn, pids } => line(&engine().audit(&bundles, &withdrawn, &pids)),
             Request::Search { bundles, processes } => line(&releases::search(&bundles, &processes)),
-            Request::Software(pids) => line(
-                &software::services(&pids)
-                    .iter()
-                    .map(|running| (&running.service, &running.pids))
-                    .collect::<Vec<_>>(),
-            ),
+            Request::Software { pids, bundles } => {
+                let (mut services, fixes) = (software::services(&pids), fixes::read(&[], &[bundles], None)?);
+                for running in &mut services {
+                    fixes::add_raised(&fixes, running);
+                }
+                line(&services.iter().map(|running| (&running.service, &running.pids)).collect::<Vec<_>>())
+            }
             Request::Operate(operation) => line(&operate(&operation, ready)),
         };
         return print(&answer?);

@@ -28,7 +28,7 @@ use crate::machine::{daemons, require_root};
 use crate::patches::Supply;
 use crate::patches::make::{Maker, obstacle};
 use crate::scan::report::{Report, Row};
-use crate::scan::{Data, Scanned, Scanner};
+use crate::scan::{Data, Scanned, Scanner, introduced};
 
 /// An id that begins so is taken for one, even if no advisory has it.
 const ID_PREFIXES: [&str; 6] = ["CVE-", "GHSA-", "GO-2", "RUSTSEC-", "DSA-", "DLA-"];
@@ -62,9 +62,6 @@ pub struct Survey {
     scope: Scope,
     #[serde(skip)]
     scanner: Scanner,
-    /// The named processes that run a script.
-    #[serde(skip)]
-    scripts: Vec<i32>,
 }
 
 /// One update on this machine.
@@ -164,14 +161,6 @@ impl Survey {
         let chosen = self.running.iter_mut().filter(|running| self.scope.includes(&running.service));
         let (mut report, Scanned { mut updates, advisories, .. }) =
             judge(chosen, &fixes, |services| self.scanner.scan(services, supply, data, voice));
-        for pid in &self.scripts {
-            let reason = "it runs a script, of which only the interpreter is checked";
-            report.unchecked.add(Gap::new(
-                suture_os::process::name(*pid),
-                reason,
-                "check the script separately",
-            ));
-        }
         match &self.scope {
             Scope::Processes(_) | Scope::Daemon(_) => {}
             Scope::Component(word) => {
@@ -211,10 +200,10 @@ impl Request<'_> {
     /// Lists the vulnerabilities, and changes no process.
     pub fn survey(&self, voice: &dyn Voice) -> Result<Survey, Failure> {
         require_root("fix")?;
-        let scripts = await_start(self.target)?;
+        await_start(self.target)?;
         let (scope, running) = Scope::of(self.target)?;
         let (updates, report, left_out, scanner) = Default::default();
-        let mut survey = Survey { updates, report, left_out, running, scope, scanner, scripts };
+        let mut survey = Survey { updates, report, left_out, running, scope, scanner };
         let keeper = Keeper::read()?;
         for update in survey.look(self.supply, Data::Refreshed, voice)? {
             let mut finding = self.finding(update, &survey.running, &keeper);
@@ -296,6 +285,9 @@ impl Request<'_> {
                 if made.deltas.is_empty() {
                     finding.fates = made.fates;
                     continue;
+                }
+                for (id, known) in introduced(update, &made.raised, self.supply, voice) {
+                    voice.note(&format!("the patch introduces {id}: {}", known.title));
                 }
                 let bundle = made.bundle(
                     update,

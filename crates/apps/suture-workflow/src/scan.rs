@@ -17,7 +17,7 @@ mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_fleet_api::scan::{FileScan, Impact, Scan};
+use suture_fleet_api::scan::{FileScan, Impact, Scan, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, LoadedFile, Service};
 use suture_proposal::advisories::Advisories;
 use suture_proposal::update::Update;
@@ -57,6 +57,26 @@ struct Subject<'a> {
     release: &'a str,
     components: Vec<&'a Component>,
     gaps: BTreeSet<Gap>,
+}
+
+/// The known vulnerabilities of the versions that a patch has `raised`, apart from those that the program had before.
+pub(crate) fn introduced(
+    update: &Update,
+    raised: &[Component],
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> BTreeMap<String, Vulnerability> {
+    // The scan has judged the steps themselves. Only the build knows their dependencies.
+    let is_dependency = |component: &&Component| update.steps().all(|step| step.from.name != component.name);
+    let components: Vec<_> = raised.iter().filter(is_dependency).cloned().collect();
+    let mut found = update.introduces.clone();
+    if !components.is_empty() {
+        let service =
+            Service { files: vec![LoadedFile { components, ..LoadedFile::default() }], ..Service::default() };
+        found.extend(Scanner::default().scan(&[&service], supply, Data::Cached, voice).scan.vulnerabilities);
+    }
+    found.retain(|id, _| !update.holes.contains_key(id));
+    found
 }
 
 impl Scanner {

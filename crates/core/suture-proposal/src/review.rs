@@ -51,7 +51,11 @@ fn holes(Record { update, fates, .. }: &Record) -> Vec<String> {
             Fate::NotInProgram => format!("{id} is not in the code that runs"),
         }
     };
-    fates.iter().map(line).collect()
+    let introduced = update
+        .introduces
+        .iter()
+        .map(|(id, known)| format!("{id} IS INTRODUCED by the patch: {}", known.title));
+    introduced.chain(fates.iter().map(line)).collect()
 }
 
 fn builds(Opened { record: Record { update, accepted, .. }, diff, .. }: &Opened) -> Rows {

@@ -94,9 +94,8 @@ impl Update {
     /// The update in one line.
     pub fn title(&self) -> String {
         format!(
-            "{} {:.100} for {}",
-            self.subject,
-            self.to,
+            "{} for {}",
+            format!("{} {:.100}", self.subject, self.to).trim_end(),
             listed(&self.holes.keys().cloned().collect::<Vec<_>>(), 2)
         )
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -57,7 +58,7 @@ fn awaits_inventory(groups: &[ProcessGroup], rules: &[PatchRule]) -> bool {
     groups.is_empty() && !observe::covered(&named).is_ok_and(|pids| pids.is_empty())
 }
 
-pub(super) fn keep(link: &Link) {
+pub(super) fn keep(link: &Link, bundles: &Path) {
     let (mut listeners, mut listed, mut due) = (Listeners::default(), None, Instant::now());
     let mut seen = Vec::new();
     loop {
@@ -83,7 +84,7 @@ pub(super) fn keep(link: &Link) {
         });
         let inputs = Some((seen.clone(), leaders, files, listeners.is_incomplete));
         if listed != inputs {
-            let found = list(&groups, &daemons);
+            let found = list(&groups, &daemons, bundles);
             (listed, due) = (inputs, Instant::now() + if found.is_ok() { EVERY } else { RETRY_AFTER });
             publish(link, found, listeners.is_incomplete);
             std::thread::sleep(GAP);
@@ -123,12 +124,12 @@ fn publish(link: &Link, found: Result<Software, String>, misses_daemons: bool) {
     });
 }
 
-fn list(groups: &[ProcessGroup], daemons: &[Daemon]) -> Result<Software, String> {
+fn list(groups: &[ProcessGroup], daemons: &[Daemon], bundles: &Path) -> Result<Software, String> {
     let covered = groups.iter().flat_map(|group| group.pids.iter().copied());
     let pids: BTreeSet<_> = covered.chain(daemons.iter().map(|daemon| daemon.pid)).collect();
     let mut answer: Result<Vec<(Service, Vec<i32>)>, String> = Ok(Vec::new());
     let job = Workers::default()
-        .begin(&Request::Software(Vec::from_iter(pids)))
+        .begin(&Request::Software { pids: Vec::from_iter(pids), bundles: bundles.to_owned() })
         .map_err(|error| error.to_string())?;
     job.answer(TIMEOUT, |given| answer = given);
     let (mut services, mut listing) = (Vec::new(), Listing::default());

@@ -106,7 +106,8 @@ fn advised(
     let Some((_, number)) = RELEASES.iter().find(|(codename, _)| *codename == sources.release) else {
         return BTreeMap::new();
     };
-    let source = Component { name: package.source.clone(), ..package.clone() };
+    let version = file.source_version.clone().unwrap_or_else(|| package.version.clone());
+    let source = Component { name: package.source.clone(), version, ..package.clone() };
     let mut matches = sources.advisories.matches(&format!("Debian:{number}"), &source, file);
     gaps.append(&mut matches.gaps);
     let of_release = |impact| if impact == Impact::Unfixed { Impact::Deferred } else { impact };

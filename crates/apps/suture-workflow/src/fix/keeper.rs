@@ -193,7 +193,9 @@ impl Keeper {
         self.patches.push(Kept::read(rule)?);
         self.store(voice)?;
         // The agent doesn't notice a manual revert unless it looks again.
-        if let Some(kept) = earlier.filter(|kept| kept.outcome() == Ok(None)) {
+        if let Some(kept) =
+            earlier.filter(|kept| kept.status().is_ok_and(|status| status.probation != Probation::Failed))
+        {
             suture_node::retry(&state(), &kept.file)?;
         }
         Ok(self

@@ -86,10 +86,10 @@ pub(super) fn names(word: &str) -> BTreeSet<String> {
     daemons::by_name(&chosen(word)).into_keys().collect()
 }
 
-/// Waits for services that are starting, and returns the processes that still run a script then.
+/// Waits for services that are starting.
 ///
 /// No event tells when a daemon has loaded its libraries, or whether a script is going to become one.
-pub(super) fn await_start(word: Option<&str>) -> Result<Vec<i32>, Failure> {
+pub(super) fn await_start(word: Option<&str>) -> Result<(), Failure> {
     const LOADING: Duration = Duration::from_secs(2);
     const START_SCRIPT: Duration = Duration::from_secs(15);
     let look = || -> Result<_, Failure> {
@@ -111,5 +111,5 @@ pub(super) fn await_start(word: Option<&str>) -> Result<Vec<i32>, Failure> {
     if now != first {
         std::thread::sleep(LOADING);
     }
-    Ok(now)
+    Ok(())
 }

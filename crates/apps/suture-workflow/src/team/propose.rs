@@ -1,12 +1,14 @@
 //! `suture propose`: builds an update for each build of the fleet, rehearses it, signs it and uploads it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::json;
 use suture_fleet_api::act::Command;
+use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::proposal::{Proposal, Readiness};
-use suture_fleet_api::scan::Scan;
+use suture_fleet_api::scan::{Scan, ScanVerdict};
 use suture_fleet_api::software::{Gap, Service, SoftwareView};
 use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
 use suture_host::Failure;
@@ -25,7 +27,7 @@ use crate::machine::wait;
 use crate::patches::make::Maker;
 use crate::patches::{Supply, reason, rehearse};
 use crate::scan::report::Unchecked;
-use crate::scan::{Data, Scanned, Scanner};
+use crate::scan::{Data, Scanned, Scanner, introduced};
 
 /// How long a node that has just joined may take to list its software.
 const LISTING: Duration = Duration::from_secs(15);
@@ -62,6 +64,10 @@ pub struct Needs {
     pub unchecked: Unchecked,
     /// The findings for all that the fleet runs.
     pub scan: Scan,
+    /// The open vulnerabilities that no live patch can close, such as those in a script.
+    pub unpatchable: BTreeSet<String>,
+    /// The verdicts for all processes, once the server has the scan.
+    pub exposure: Option<ExposureView>,
     pub(super) software: SoftwareView,
 }
 
@@ -103,6 +109,16 @@ impl Proposed {
     /// Whether it has yet to be built.
     pub fn is_due(&self) -> bool {
         matches!(self.proposal.progress, Readiness::Building | Readiness::Failed(_))
+    }
+
+    /// Whether a vulnerability has no live patch, also if the proposal was made earlier.
+    pub fn leaves_open(&self) -> bool {
+        let Proposal { closed, vulnerabilities, .. } = &self.proposal;
+        self.is_due()
+            || self.fates.values().any(|fate| matches!(fate, Fate::Open(_)))
+            || !self.update.introduces.is_empty()
+            // Earlier releases didn't record what a proposal closes.
+            || !closed.is_empty() && !vulnerabilities.is_subset(closed)
     }
 
     /// Whether the settings of a node cover a process that lacks the update.
@@ -185,15 +201,31 @@ impl Member<'_> {
             let remedy = "check that its agent and its daemons run, and that it has `list_software = true`";
             unchecked.add(Gap::new(node, "the node lists no software", remedy));
         }
+        let mut unpatchable = BTreeSet::new();
+        for service in &all {
+            for (id, judged) in scan.assess(service, &|_, _| false, jiff::Timestamp::now()).verdicts {
+                let is_meant = word.is_none_or(|word| {
+                    service.is_called(word)
+                        || judged.finding.component.is_called(word)
+                        || scan.names(id).any(|name| name.eq_ignore_ascii_case(word))
+                });
+                let has_update =
+                    updates.iter().any(|update| update.holes.contains_key(id) && update.concerns(service));
+                if is_meant && judged.verdict == ScanVerdict::Open && !has_update {
+                    unpatchable.insert(id.to_owned());
+                }
+            }
+        }
         updates.retain(|update| {
             word.is_none_or(|word| update.is_called(word) || named.iter().any(|own| update.concerns(own)))
         });
-        if let Some(word) =
-            word.filter(|word| updates.is_empty() && named.is_empty() && !all.iter().any(|own| own.has(word)))
-        {
-            let daemons = Vec::from_iter(
-                all.iter().map(|own| own.name.clone()).collect::<std::collections::BTreeSet<_>>(),
-            );
+        if let Some(word) = word.filter(|word| {
+            updates.is_empty()
+                && unpatchable.is_empty()
+                && named.is_empty()
+                && !all.iter().any(|own| own.has(word))
+        }) {
+            let daemons = Vec::from_iter(all.iter().map(|own| own.name.clone()).collect::<BTreeSet<_>>());
             let help = if daemons.is_empty() {
                 "let the nodes join first".to_owned()
             } else {
@@ -204,7 +236,7 @@ impl Member<'_> {
                 .help(help));
         }
         let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms.again)).collect();
-        Ok(Needs { updates, unchecked, scan, software })
+        Ok(Needs { updates, unchecked, scan, unpatchable, exposure: None, software })
     }
 
     /// Sends the scan first, so that the server knows all vulnerabilities during the builds.
@@ -233,6 +265,7 @@ impl Member<'_> {
             }
             self.tell(own)?;
         }
+        needs.exposure = Some(self.server.ask(|client, login| client.exposure(login, None))?);
         Ok(())
     }
 
@@ -260,6 +293,8 @@ impl Member<'_> {
         let made = Maker { supply, marks: marks::of(update, in_group), local: &[], is_reviewed: true, voice }
             .make(update)?;
         own.fates.clone_from(&made.fates);
+        own.update.introduces = introduced(update, &made.raised, supply, voice);
+        let update = &own.update;
         if made.deltas.is_empty() {
             let why = made
                 .fates

@@ -83,6 +83,18 @@ pub(super) fn ecosystem(name: &str) -> String {
     }
 }
 
+/// Orders events for people to read. A library's sort may panic, because not all versions have an order.
+fn ascending(ecosystem: &str, events: Vec<Event>) -> Vec<Event> {
+    let mut sorted = Vec::<Event>::new();
+    for event in events {
+        let at = sorted.partition_point(|known| {
+            compare(ecosystem, known.version(), event.version()) != Some(Ordering::Greater)
+        });
+        sorted.insert(at, event);
+    }
+    sorted
+}
+
 impl Package {
     /// Whether it may be of this ecosystem. The full name of a module or a jar outweighs a misspelt ecosystem.
     pub fn may_be_of(&self, ecosystem: &str, name: &str) -> bool {
@@ -155,14 +167,15 @@ impl Package {
     }
 
     fn read(affected: &Value) -> Result<Self, String> {
+        let ecosystem = ecosystem(text(&affected["package"]["ecosystem"]));
         let ranges = items(&affected["ranges"])
             .filter(|range| range["type"] != "GIT")
-            .map(|range| Vec::deserialize(&range["events"]))
+            .map(|range| Vec::deserialize(&range["events"]).map(|events| ascending(&ecosystem, events)))
             .collect::<Result<_, _>>()
             .map_err(|error| format!("the `events` of a range can't be read: {error}"))?;
         let specific = &affected["ecosystem_specific"];
         Ok(Self {
-            ecosystem: ecosystem(text(&affected["package"]["ecosystem"])),
+            ecosystem,
             name: text(&affected["package"]["name"]).to_owned(),
             // A list that can't be read excludes nothing.
             imports: Vec::deserialize(&specific["imports"]).unwrap_or_default(),

@@ -37,7 +37,7 @@ pub fn read(named: &[PathBuf], usual: &[PathBuf], cases: Option<&Path>) -> Resul
             fixes.push(Fix::read(path, cases)?);
         }
     }
-    fixes.retain(|fix| !fix.vulnerabilities.is_empty());
+    fixes.retain(|fix| !fix.vulnerabilities.is_empty() || fix.record.is_some());
     Ok(fixes)
 }
 

@@ -3,8 +3,7 @@
 use serde_json::json;
 use suture_fleet_api::proposal::Readiness;
 use suture_host::Failure;
-use suture_proposal::update::Fate;
-use suture_text::page::{INDENT, Look, Page, Tone, clean};
+use suture_text::page::{INDENT, Look, Page, Tone, clean, listed};
 use suture_workflow::team::builder::Builder;
 use suture_workflow::team::propose::{Needs, Proposed, Terms};
 use suture_workflow::team::{Login, Member};
@@ -60,11 +59,11 @@ pub(crate) fn builder(args: &BuilderArgs, console: &Console) -> Result<Exit, Fai
 fn answer(needs: &Needs, console: &Console) -> Result<Exit, Failure> {
     let mut answer = json!(needs.unchecked);
     answer["proposals"] = json!(needs.updates);
+    answer["unpatchable"] = json!(needs.unpatchable);
+    answer["exposure"] = json!(needs.exposure);
     answer["advisories"] = json!(needs.scan.sources);
     console.answer(&document(answer), |look| text(needs, look))?;
-    let is_open =
-        |own: &Proposed| own.is_due() || own.fates.values().any(|fate| matches!(fate, Fate::Open(_)));
-    Ok(if needs.updates.iter().any(is_open) {
+    Ok(if needs.updates.iter().any(Proposed::leaves_open) || !needs.unpatchable.is_empty() {
         Exit::NotHot
     } else if needs.unchecked.is_empty() {
         Exit::Done
@@ -75,7 +74,10 @@ fn answer(needs: &Needs, console: &Console) -> Result<Exit, Failure> {
 
 fn text(needs: &Needs, look: &Look) -> String {
     let mut page = Page::new(*look);
-    if needs.updates.is_empty() {
+    if !needs.unpatchable.is_empty() {
+        let ids = listed(&needs.unpatchable.iter().cloned().collect::<Vec<_>>(), 8);
+        page.prose(0, "", Tone::Bad, &format!("No live patch can be built for {ids}."));
+    } else if needs.updates.is_empty() {
         page.line("No new security update waits for what was checked.");
     }
     for Proposed { proposal, update, fates, rollout, .. } in &needs.updates {
@@ -100,5 +102,15 @@ fn text(needs: &Needs, look: &Look) -> String {
     }
     super::unchecked(&mut page, &needs.unchecked.sentences());
     super::verdicts::sources(&mut page, &needs.scan.sources);
+    let known = needs.exposure.iter().flat_map(|view| &view.vulnerabilities);
+    let open: Vec<_> = known.filter(|known| known.counts.is_open()).map(|known| known.id.clone()).collect();
+    if !open.is_empty() {
+        page.prose(
+            0,
+            "",
+            Tone::Warn,
+            &format!("Open in the fleet now: {}. `suture exposure` says where.", listed(&open, 4)),
+        );
+    }
     page.finish()
 }

@@ -44,3 +44,7 @@ exits 0 suture builder --once --json
 json '[.proposals[].name | endswith("_2")] == [true]'
 # The unpatched copies of its rehearsal were no daemons of the node.
 exits 0 suture exposure RUSTSEC-2099-0002
+
+# The version that the patch has brought in gets an advisory too.
+advisory CVE-2099-0003 crates.io answer 1.0.1
+eventually exits 3 suture propose CVE-2099-0003 --dry-run
