@@ -13,7 +13,7 @@ pub fn server_texts(bytes: &[u8]) {
     let _ = (
         tables::stick_tables(&text),
         suture_proposal::invitation::Invitation::read(&text),
-        suture_proposal::plan::lines(&text),
+        suture_proposal::plan::Plan::read(&text).map(|plan| plan.lines()),
     );
     let before = Upstreams::parse(&text);
     let drained = before.drained("a");
