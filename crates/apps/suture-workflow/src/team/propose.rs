@@ -9,7 +9,7 @@ use suture_fleet_api::act::Command;
 use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::proposal::{Proposal, Readiness};
 use suture_fleet_api::scan::{Scan, ScanVerdict};
-use suture_fleet_api::software::{Gap, Service, SoftwareView};
+use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile, Service, SoftwareView};
 use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
@@ -86,6 +86,9 @@ pub struct Proposed {
     /// What the server has been told last.
     #[serde(skip)]
     told: Option<Proposal>,
+    /// The versions that its patch brings in, if it was built just now.
+    #[serde(skip)]
+    raised: Vec<Component>,
 }
 
 /// The proposal of an update before its builds.
@@ -163,7 +166,14 @@ impl Proposed {
         };
         let told = own.find(covers).filter(|_| !again).cloned();
         let proposal = told.clone().unwrap_or(new);
-        Self { rollout: rollout(&proposal.name), proposal, update, fates: Fates::new(), told }
+        Self {
+            rollout: rollout(&proposal.name),
+            proposal,
+            update,
+            fates: Fates::new(),
+            told,
+            raised: Vec::new(),
+        }
     }
 }
 
@@ -265,8 +275,44 @@ impl Member<'_> {
             }
             self.tell(own)?;
         }
+        self.scan_patched(needs, &terms.supply)?;
         needs.exposure = Some(self.server.ask(|client, login| client.exposure(login, None))?);
         Ok(())
+    }
+
+    /// Adds the files as nodes will report them with the new patches, so that a rollout leaves nothing unchecked.
+    fn scan_patched(&self, needs: &mut Needs, supply: &Supply) -> Result<(), Failure> {
+        let patched = |file: &LoadedFile| {
+            let proposals =
+                needs.updates.iter().filter(|proposed| proposed.proposal.builds.contains(&file.build));
+            let raised: BTreeSet<_> = proposals
+                .flat_map(|proposed| &proposed.raised)
+                .filter(|raised| raised.ecosystem != Ecosystem::Debian && !file.components.contains(raised))
+                .collect();
+            (!raised.is_empty())
+                .then(|| LoadedFile { raised: raised.into_iter().cloned().collect(), ..file.clone() })
+        };
+        let services: Vec<_> = needs
+            .software
+            .services
+            .iter()
+            .map(|view| Service {
+                files: view.service.files.iter().filter_map(patched).collect(),
+                release: view.service.release.clone(),
+                ..Service::default()
+            })
+            .filter(|service| !service.files.is_empty())
+            .collect();
+        if services.is_empty() {
+            return Ok(());
+        }
+        let more = Scanner::default()
+            .scan(&services.iter().collect::<Vec<_>>(), supply, Data::Cached, self.voice)
+            .scan;
+        needs.scan.files.extend(more.files);
+        needs.scan.vulnerabilities.extend(more.vulnerabilities);
+        needs.scan.gaps.extend(more.gaps);
+        self.server.ask(|client, login| client.upload_scan(login, &needs.scan)).map(drop)
     }
 
     fn tell(&self, own: &mut Proposed) -> Result<(), Failure> {
@@ -293,6 +339,7 @@ impl Member<'_> {
         let made = Maker { supply, marks: marks::of(update, in_group), local: &[], is_reviewed: true, voice }
             .make(update)?;
         own.fates.clone_from(&made.fates);
+        own.raised.clone_from(&made.raised);
         own.update.introduces = introduced(update, &made.raised, supply, voice);
         let update = &own.update;
         if made.deltas.is_empty() {
