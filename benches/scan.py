@@ -54,7 +54,7 @@ def measure(command: list[str]) -> tuple[str, str]:
         result = subprocess.run(["time", "--format=%M", *command], capture_output=True, text=True, check=False)
         times.append(time.monotonic() - began)
         peak = max(peak, int(result.stderr.split()[-1]))
-    return result.stdout, f"{statistics.median(times):.2f} s, {peak >> 10} MiB"
+    return result.stdout, f"{statistics.median(times):.2f} s, {peak >> 10} MiB, exit code {result.returncode}"
 
 
 def messages(stream: str) -> Iterator[Json]:
@@ -74,6 +74,9 @@ def compare(suture: str, program: str, work: Path) -> None:
         _, tenfold = measure([*scan, f"{work}/10"])
         process.kill()
     report = json.loads(output)
+    if "error" in report:
+        print(f"{Path(program).name}: {report['error']}", flush=True)
+        return
     rows = [row for row in report["verdicts"] if row["state"] == "open"]
     ours = {name: row for row in rows for name in [row["id"], *row.get("aliases", [])] if name.startswith("GO-")}
     output, their_cost = measure(["govulncheck", "-mode=binary", "-json", f"-db=file://{work}/db", program])
