@@ -122,7 +122,9 @@ fn site(name: &str, control: &str, plan: &str) -> (Fleet, Machine, String) {
     let rule = format!(
         "names = ['suture-service']\n[patch.update]\npreset = 'apt'\ntimeout = '30s'\nrestart = ['sh', '-c', '{restart}']\n"
     );
-    let machine = Machine::boot(&fleet, "a", &format!("dpkg --install ../1.deb; {restart}"), &rule);
+    // Each call of apt would read the lists of the whole archive, and could miss the timeout on a busy machine.
+    let install = format!("mount -t tmpfs tmpfs /var/lib/apt/lists; dpkg --install ../1.deb; {restart}");
+    let machine = Machine::boot(&fleet, "a", &install, &rule);
     fleet.create("fix", "fix", &format!("{plan}\n{QUICK}")).unwrap();
     (fleet, machine, address)
 }
