@@ -176,14 +176,18 @@ fn an_interrupted_reproduction_is_reported_and_leaves_nothing() {
     C.write(&log.here, "mine");
     C.build(&log.here, "mine", "fix", &[]);
     bundle(&log.here, &["fix"], &["fix.patch"]);
-    let begun = log.here.join("begun");
-    let makefile = format!("server: server.c\n\ttouch {}; sleep 600\n", begun.display());
+    // The sandbox can't write a marker, so the build is recognised by its argument.
+    let seconds = format!("600.{}", std::process::id());
+    let makefile = format!("server: server.c\n\tsleep {seconds}\n");
+    let command = format!("sleep\0{seconds}\0");
+    let is_build =
+        |pid: &i32| fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line == command);
     fs::write(log.here.join("mine/Makefile"), makefile).unwrap();
     let before = files(&log.here).into_keys().collect::<Vec<_>>();
     let reproduce = ["reproduce", "fix.bundle", "--source", "mine"];
     let mut child = log.suture(&reproduce).stdout(Stdio::null()).spawn().unwrap();
     let waited = Instant::now();
-    while !begun.exists() {
+    while !suture_os::process::all().unwrap().iter().any(is_build) {
         assert!(waited.elapsed() < Duration::from_mins(1), "it does not build");
         std::thread::sleep(Duration::from_millis(5));
     }
@@ -193,7 +197,6 @@ fn an_interrupted_reproduction_is_reported_and_leaves_nothing() {
     assert_eq!(entries.len(), 1, "{entries:?}");
     assert_eq!(ended(&entries[0]), ["bundle.reproduce", "failed", "interrupted"]);
     assert_eq!(subject(&entries[0], "bundle")["digest"], log.digest("fix.bundle"));
-    fs::remove_file(begun).unwrap();
     let in_log = log.here.join("log");
     let left = files(&log.here).into_keys().filter(|path| !path.starts_with(&in_log)).collect::<Vec<_>>();
     assert_eq!(left, before.into_iter().filter(|path| !path.starts_with(&in_log)).collect::<Vec<_>>());
