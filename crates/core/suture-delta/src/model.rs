@@ -15,7 +15,8 @@ pub use crate::range::Range;
 use crate::report::Report;
 pub use crate::schema::{
     SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_GO,
-    SCHEMA_JVM, SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OWN_UNWINDER, SCHEMA_SCHEDULER,
+    SCHEMA_JVM, SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OLD_STATE, SCHEMA_OWN_UNWINDER,
+    SCHEMA_SCHEDULER,
 };
 
 /// The changes to one build.
@@ -112,7 +113,9 @@ impl Delta {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
-        if self.meta.go.as_ref().is_some_and(|go| go.runtime.scheduler.is_some()) {
+        if !self.meta.report.already_run.is_empty() {
+            SCHEMA_OLD_STATE
+        } else if self.meta.go.as_ref().is_some_and(|go| go.runtime.scheduler.is_some()) {
             SCHEMA_SCHEDULER
         } else if self.meta.jvm.is_some() {
             SCHEMA_JVM

@@ -47,6 +47,10 @@ pub struct Report {
     /// The types whose layout changes, and whose live values the hooks convert.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub converted: Vec<String>,
+    /// Changed code that a process may have run before the patch, and whose results stay in use.
+    /// Such a process is not protected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub already_run: Vec<AlreadyRun>,
     /// Why it can't be hot; empty if it can.
     pub refusals: Vec<Refusal>,
     /// The callers of the changed functions, up to the roots.
@@ -101,6 +105,15 @@ pub struct ChangedFunction {
     pub new_size: u64,
     /// The part that differs, for display: "code", "constant it refers to", "exception table", …
     #[serde(default)]
+    pub why: String,
+}
+
+/// A changed function whose results outlive its call.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlreadyRun {
+    /// Demangled name.
+    pub function: String,
+    /// The reason, as a clause that follows the name: "runs only at startup".
     pub why: String,
 }
 

@@ -26,5 +26,7 @@ pub const SCHEMA_GO: u32 = 10;
 pub const SCHEMA_JVM: u32 = 11;
 /// The version of a delta for a Go program that describes its scheduler.
 pub const SCHEMA_SCHEDULER: u32 = 12;
+/// The version of a delta that describes what old code may have left in a process.
+pub const SCHEMA_OLD_STATE: u32 = 13;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_SCHEDULER;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_OLD_STATE;

@@ -60,7 +60,7 @@ pub struct Applied {
     pub by: String,
     /// The functions that it replaces.
     pub functions: Vec<String>,
-    /// The old code that can still run although it is on. Only a Go program or a JVM has any.
+    /// The old code that can still run although it is on, or whose results are still in use.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub old_code: Vec<OldCode>,
 }
@@ -89,6 +89,9 @@ pub struct OldCode {
     /// The jar that has it as a shaded copy of a class.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shaded_in: Option<String>,
+    /// Why results from before the patch stay in use, as a clause that follows its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub already_run: Option<String>,
 }
 
 pub(in crate::engine) const UNKNOWN: OldCode = OldCode {
@@ -100,11 +103,16 @@ pub(in crate::engine) const UNKNOWN: OldCode = OldCode {
     other_version: false,
     earlier_objects: false,
     shaded_in: None,
+    already_run: None,
 };
 
 impl fmt::Display for OldCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(function) = &self.function else { return f.write_str("its stacks can't be read") };
+        if let Some(why) = &self.already_run {
+            let (function, why) = (function.escape_debug(), why.escape_debug());
+            return write!(f, "{function} {why}, and its results from before the patch may still be in use");
+        }
         if let Some(jar) = &self.shaded_in {
             return write!(
                 f,
