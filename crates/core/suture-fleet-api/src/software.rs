@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use suture_trust::Digest;
 use utoipa::ToSchema;
 
-pub use self::linked::Linked;
+pub use self::linked::{Linked, LinkedNames};
 
 /// Where a component is published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]

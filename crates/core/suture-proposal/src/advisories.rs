@@ -218,7 +218,7 @@ impl History<'_> {
                 reasons.insert(other_platform(&package.systems, "linux")?);
             }
             for import in &package.imports {
-                reasons.insert(absence(import, linked?)?);
+                reasons.insert(absence(import, &component.name, linked?)?);
             }
         }
         (!reasons.is_empty()).then(|| listed(&Vec::from_iter(reasons), 2))
@@ -231,9 +231,12 @@ fn other_platform(affected: &[String], running: &str) -> Option<String> {
         .then(|| format!("only builds for {} are affected", affected.join(", ")))
 }
 
-fn absence(import: &Import, linked: &Linked) -> Option<String> {
+fn absence(import: &Import, module: &str, linked: &Linked) -> Option<String> {
     let Import { path, symbols, goos, goarch } = import;
     other_platform(goos, &linked.os).or_else(|| other_platform(goarch, &linked.arch)).or_else(|| {
+        if linked.has_folded(module) {
+            return None;
+        }
         if !linked.has_package(path) {
             return (!path.is_empty()).then(|| format!("{path} is not linked"));
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use suture_elf::runtime::GoBuildInfo;
-use suture_fleet_api::software::Linked;
+use suture_fleet_api::software::{Linked, LinkedNames};
 
 use super::super::elf::Elf;
 use super::word;
@@ -23,30 +23,35 @@ pub(super) fn linked(elf: &Elf<'_>, info: &GoBuildInfo<'_>) -> Option<Linked> {
     let forks =
         info.module_versions().into_iter().filter_map(|(module, fork)| Some((module.path, fork?.path)));
     let aliases: Vec<_> = forks.filter(|(module, fork)| module != fork).chain([("main", main)]).collect();
-    let mut all = Vec::new();
+    let mut all = LinkedNames::default();
     for name in functions.split('\0') {
         for (package, symbol) in symbols(name)? {
             for (from, to) in &aliases {
                 let rest = package.strip_prefix(from).filter(|rest| rest.is_empty() || rest.starts_with('/'));
-                all.extend(rest.map(|rest| (format!("{to:.NAME_LEN_MAX$}{rest}"), symbol.clone())));
+                if let Some(rest) = rest {
+                    all.add(&format!("{to:.NAME_LEN_MAX$}{rest}"), &symbol);
+                }
             }
-            all.extend(package.strip_prefix("vendor/").map(|path| (path.to_owned(), symbol.clone())));
-            all.push((package, symbol));
-            (all.len() < NAMES_MAX).then_some(())?;
+            for path in package.strip_prefix("vendor/").into_iter().chain([package.as_str()]) {
+                all.add(path, &symbol);
+            }
+            (all.count() < NAMES_MAX).then_some(())?;
         }
     }
     // A package may be present only as a closure that is named after another package.
     let directories: BTreeSet<_> =
         files.split('\0').filter_map(|file| Some(file.rsplit_once('/')?.0)).collect();
     for directory in directories {
-        (all.len() < NAMES_MAX && directory.len() < NAME_LEN_MAX).then_some(())?;
-        all.extend(import_paths(directory).into_iter().map(|package| (package, String::new())));
+        (all.count() < NAMES_MAX && directory.len() < NAME_LEN_MAX).then_some(())?;
+        for package in import_paths(directory) {
+            all.add(&package, "");
+        }
     }
-    Some(Linked::new(
-        info.setting("GOOS").unwrap_or("linux"),
-        info.setting("GOARCH").unwrap_or("amd64"),
-        &all,
-    ))
+    for (module, fork) in info.module_versions() {
+        all.add_module(module.path);
+        all.add_module(fork.unwrap_or(module).path);
+    }
+    Some(all.finish(info.setting("GOOS").unwrap_or("linux"), info.setting("GOARCH").unwrap_or("amd64")))
 }
 
 /// The names of functions and of source files.
@@ -196,6 +201,18 @@ mod tests {
                     "{name}"
                 );
             }
+        }
+    }
+
+    #[test]
+    fn a_module_without_any_name_may_be_folded_into_its_callers() {
+        for (name, is_folded) in [("x.org/ab.F", true), ("x.org/a.F", false), ("x.org/a/b.F", false)] {
+            let linked = read(".gopclntab", &format!("runtime.main\0{name}\0")).unwrap();
+            assert_eq!(
+                ["x.org/a", "x.org/fork"].map(|module| linked.has_folded(module)),
+                [is_folded; 2],
+                "{name}"
+            );
         }
     }
 
