@@ -6,6 +6,7 @@ mod elf;
 mod go;
 mod maven;
 mod rust;
+mod static_c;
 
 use std::collections::BTreeSet;
 
@@ -57,6 +58,7 @@ impl Contents {
         if let Some(elf) = Elf::parse(file, len) {
             go::read(&elf, &mut found);
             rust::read(&elf, &mut found);
+            static_c::read(&elf, &mut found);
         }
         found.finish(Remedy::Advice(
             "install it from a Debian package, or accept the gap in /etc/suture/scan.toml",

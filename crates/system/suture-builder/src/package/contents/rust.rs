@@ -43,7 +43,9 @@ enum Source {
 
 pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
     if let Some(record) = record(elf) {
-        for package in record.packages.iter().filter(|package| package.kind != "build") {
+        // A crate such as openssl-src runs only during the build, and leaves its C code in the program.
+        let is_linked = |package: &&Package| package.kind != "build" || package.name.ends_with("-src");
+        for package in record.packages.iter().filter(is_linked) {
             found.add(Cargo, &package.name, &package.version);
         }
         return;
@@ -141,12 +143,13 @@ mod tests {
     #[test]
     fn the_record_of_cargo_auditable_is_complete_unless_it_is_damaged() {
         let json = br#"{"packages":[{"name":"a","version":"1.0.0","source":"local","root":true},
-            {"name":"cc","version":"1.2.0","source":"crates.io","kind":"build"}]}"#;
+            {"name":"cc","version":"1.2.0","source":"crates.io","kind":"build"},
+            {"name":"openssl-src","version":"3.0.0","source":"crates.io","kind":"build"}]}"#;
         let mut record = Vec::new();
         flate2::read::ZlibEncoder::new(&json[..], flate2::Compression::fast())
             .read_to_end(&mut record)
             .unwrap();
-        assert_eq!(summary(&[(RECORD, &record)]), "a 1.0.0");
+        assert_eq!(summary(&[(RECORD, &record)]), "a 1.0.0, openssl-src 3.0.0");
         assert_eq!(summary(&[(RECORD, &record[..40])]), "?");
     }
 }

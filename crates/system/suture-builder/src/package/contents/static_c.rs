@@ -1,0 +1,62 @@
+//! Finds common C libraries that are linked statically into a Go or Rust program. Its records don't list them.
+
+use std::collections::BTreeSet;
+
+use super::elf::Elf;
+use super::{Contents, Remedy};
+
+/// Each library, a text that it has, and the parts of the names of modules and crates that ship it or a port of it.
+const LIBRARIES: [(&str, &str, &[&str]); 9] = [
+    ("glibc", "GLIBC_TUNABLES\0", &[]),
+    ("OpenSSL", "crypto/evp/digest.c\0", &["openssl-src"]),
+    ("zlib", " Mark Adler \0", &["libz-", "zlib"]),
+    ("curl", "CLIENT libcurl ", &["curl-sys"]),
+    ("SQLite", "sqlite_temp_master\0", &["sqlite", "sqlcipher"]),
+    ("Expat", "not well-formed (invalid token)\0", &["expat"]),
+    ("libxml2", "xmlParseStartTag: invalid element name", &[]),
+    ("libssh2", "SSH-2.0-libssh2_", &["libssh2-sys"]),
+    ("RocksDB", "rocksdb.block.based.table.index.type\0", &["librocksdb-sys"]),
+];
+
+pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
+    // Any other file is identified by its package, or is unknown as a whole.
+    if found.components.is_empty() {
+        return;
+    }
+    let mut texts = BTreeSet::new();
+    let needles = LIBRARIES.map(|(_, text, _)| text.as_bytes());
+    if elf.search(".rodata", &needles, |place| _ = texts.insert(place.needle.to_vec())).is_none() {
+        found.lacks(None, "its constants can't be read", Remedy::Advice("install the file again"));
+    }
+    for (library, text, carriers) in LIBRARIES {
+        let mut names = found.components.iter().map(|component| &component.name);
+        if texts.contains(text.as_bytes())
+            && !names.any(|name| carriers.iter().any(|part| name.contains(part)))
+        {
+            found.lacks(
+                None,
+                &format!("it links {library} statically, and doesn't record which build of it"),
+                Remedy::Advice("link that library dynamically, or accept the gap in /etc/suture/scan.toml"),
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use suture_fleet_api::software::Ecosystem;
+
+    use super::super::elf::tests::file;
+    use super::*;
+
+    #[test]
+    fn a_library_is_unknown_unless_a_component_ships_it() {
+        let file = file(&[(".rodata", b"\0../crypto/evp/digest.c\0")]);
+        for (name, expected) in [("openssl-sys", "openssl-sys 1, ?"), ("openssl-src", "openssl-src 1")] {
+            let mut found = Contents::blank();
+            found.add(Ecosystem::Cargo, name, "1");
+            read(&Elf::parse(&file, file.len() as u64).unwrap(), &mut found);
+            assert_eq!(found.summary(), expected);
+        }
+    }
+}
