@@ -2,44 +2,78 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_classfile::Class;
+use suture_classfile::access::{PRIVATE, STATIC};
+use suture_classfile::{Class, Member};
 
 use crate::jar::{Jar, is_class};
 use crate::names;
 
 const INITIALISER: &str = "<clinit>";
+const CONSTRUCTOR: &str = "<init>";
 
-/// Follows calls through the dependency by their declared classes and the supertypes of those. Overriding methods,
-/// reflection and the calls of static initialisers are not followed. `None` if a jar or a class can't be read.
+/// Follows calls, overriding methods, static initialisers and the methods of objects that are created.
+/// A changed resource counts as reached. `None` if a jar or a class can't be read.
 pub fn calls_changed_code(jar: &[u8], [old, new]: [&[u8]; 2]) -> Option<bool> {
+    if resources(old)? != resources(new)? {
+        return Some(true);
+    }
     let (callers, old, new) = (classes(jar)?, classes(old)?, classes(new)?);
-    let used = callers.values().flat_map(names::uses_in);
-    let mut pending: Vec<_> =
-        used.map(|(_, member)| (&*member.owner, &*member.name, &*member.descriptor)).collect();
+    // The class of a receiver is unknown, also because reflection may have made it.
+    let mut overriding = BTreeMap::<_, Vec<_>>::new();
+    for member @ (_, name, descriptor) in new.values().chain(old.values()).flat_map(instance_methods) {
+        overriding.entry((name, descriptor)).or_default().push(member);
+    }
+    let mut pending: Vec<_> = callers.values().flat_map(names::uses_in).map(key).collect();
     let mut seen = BTreeSet::new();
     while let Some(member @ (owner, name, descriptor)) = pending.pop() {
+        pending.extend(overriding.remove(&(name, descriptor)).into_iter().flatten());
         let Some(class) = new.get(owner).or(callers.get(owner)).filter(|_| seen.insert(member)) else {
             continue;
         };
         let method = class.method(name, descriptor);
-        if method.is_none() {
+        if method.is_none() || name == INITIALISER {
             pending.extend(class.supertypes().map(|parent| (parent.as_str(), name, descriptor)));
         }
         if !new.contains_key(owner) {
             continue;
         }
-        let Some(before) = old.get(owner) else { return Some(true) };
-        if before.method(name, descriptor) != method {
+        if old
+            .get(owner)
+            .is_none_or(|before| before.method(name, descriptor) != method || before.parent != class.parent)
+        {
             return Some(true);
         }
-        if name == INITIALISER {
-            continue;
+        pending.push((owner, INITIALISER, "()V"));
+        // The application and the JDK may call any method of an object that they get.
+        if name == CONSTRUCTOR {
+            pending.extend(instance_methods(class));
         }
-        pending.extend(class.field(name, descriptor).map(|_| (owner, INITIALISER, "()V")));
-        let used = method.into_iter().flat_map(|method| &method.code).flat_map(names::uses);
-        pending.extend(used.map(|(_, member)| (&*member.owner, &*member.name, &*member.descriptor)));
+        pending.extend(method.into_iter().flat_map(|method| &method.code).flat_map(names::uses).map(key));
     }
     Some(false)
+}
+
+fn key((_, member): (u8, &Member)) -> (&str, &str, &str) {
+    (&member.owner, &member.name, &member.descriptor)
+}
+
+fn instance_methods(class: &Class) -> impl Iterator<Item = (&str, &str, &str)> {
+    let methods = class
+        .methods
+        .iter()
+        .filter(|method| method.access & (PRIVATE | STATIC) == 0 && method.name != CONSTRUCTOR);
+    methods.map(|method| (&*class.name, &*method.name, &*method.descriptor))
+}
+
+/// The lengths and checksums of the files that code may read, without those that describe the release.
+fn resources(content: &[u8]) -> Option<BTreeMap<String, (u64, u32)>> {
+    let jar = Jar::open(content, content.len() as u64).ok()?;
+    let counts = |path: &&str| {
+        path.starts_with("META-INF/services/")
+            || !(path.starts_with("META-INF/")
+                || [".class", "/", "version.properties"].iter().any(|end| path.ends_with(end)))
+    };
+    jar.names().filter(counts).map(|path| Some((path.to_owned(), jar.summary(path)?))).collect()
 }
 
 fn classes(content: &[u8]) -> Option<BTreeMap<String, Class>> {

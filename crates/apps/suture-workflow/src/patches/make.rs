@@ -114,7 +114,7 @@ impl Maker<'_> {
         evidence.delta = Some(self.delta(&alone, built)?);
         evidence.replaced = replaced;
         evidence.raised.clone_from(&built.raised);
-        if built.raised.is_empty() && built.whole.delta.is_some() {
+        if built.raised.iter().all(|raised| raised.name != from.name) && built.whole.delta.is_some() {
             evidence.raised.push(Component { version: to.to_owned(), ..from.clone() });
         }
         evidence.taken.push(step);

@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use suture_classes::jar::Jar;
+use suture_fleet_api::software::Component;
 use suture_text::page::listed;
 
+use super::contents::Contents;
 use super::debian::{self, Debian};
 use super::distribution::{Origins, Package};
 use super::jars::{Jars, Release};
@@ -26,6 +29,18 @@ impl Release {
 }
 
 impl Jars {
+    /// The libraries that the new jar bundles in other versions than the old one.
+    pub fn newly_bundled(&self) -> Vec<Component> {
+        let [old, new] = [&self.pair.old, &self.pair.new].map(|content| {
+            let jar = Jar::open(content.as_slice(), content.len() as u64).ok();
+            jar.map(|jar| Contents::of_jar(&jar, &self.path.to_string_lossy()).into_parts().0)
+                .unwrap_or_default()
+        });
+        // A name without a group is a guess from the name of the old file.
+        let is_new = |component: &Component| !old.contains(component) && !component.name.starts_with(':');
+        new.into_iter().filter(is_new).collect()
+    }
+
     /// The other files that Debian's update changes, or the dependencies that Maven's release raises.
     pub fn coverage(
         &self,

@@ -92,7 +92,9 @@ fn jar(
     } else {
         Coverage::default()
     };
-    Ok(Built { coverage, ..built }.into())
+    // Debian answers for all that its jars bundle.
+    let raised = if source.is_none() { jars.newly_bundled() } else { Vec::new() };
+    Ok(Built { raised, coverage, ..built }.into())
 }
 
 fn origins(package: &Package) -> Result<Origins<'_>, Failure> {

@@ -17,8 +17,9 @@ chmod +x bin/mvn
 release() {
   java_jar words "$1" Words << END
 public class Words {
-  public static String get() { return inner(); }
-  static String inner() { return "$2 "; }
+  static final Object SOURCE = new Words();
+  public static String get() { return String.valueOf(SOURCE); }
+  @Override public String toString() { return "$2 "; }
   static String unused() { return "$1"; }
 }
 END
