@@ -120,8 +120,7 @@ impl Proposed {
         self.is_due()
             || self.fates.values().any(|fate| matches!(fate, Fate::Open(_)))
             || !self.update.introduces.is_empty()
-            // Earlier releases didn't record what a proposal closes.
-            || !closed.is_empty() && !vulnerabilities.is_subset(closed)
+            || self.proposal.bundle().is_some() && !vulnerabilities.is_subset(closed)
     }
 
     /// Whether the settings of a node cover a process that lacks the update.
