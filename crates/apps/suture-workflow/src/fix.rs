@@ -163,7 +163,7 @@ impl Survey {
             judge(chosen, &fixes, |services| self.scanner.scan(services, supply, data, voice));
         match &self.scope {
             Scope::Processes(_) | Scope::Daemon(_) => {}
-            Scope::Component(word) => {
+            Scope::Component(word, _) => {
                 updates.retain(|update| update.is_called(word));
                 let is_meant = |row: &Row| {
                     row.component.is_called(word)

@@ -45,7 +45,9 @@ pub struct Running {
 /// Suture's own processes are left out.
 pub fn services(pids: &[i32]) -> Vec<Running> {
     let mut systems = BTreeMap::<_, Vec<i32>>::new();
-    for pid in pids.iter().copied() {
+    let this = identity(Path::new("/proc/self/exe"));
+    let is_other = |pid: &i32| this.is_none() || identity(Path::new(&format!("/proc/{pid}/exe"))) != this;
+    for pid in pids.iter().copied().filter(is_other) {
         systems.entry(identity(&root(pid)).filter(|_| !is_of_system(pid))).or_default().push(pid);
     }
     let (settings, unusable) = match Settings::read(Path::new(settings::FILE)) {

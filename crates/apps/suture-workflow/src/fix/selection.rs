@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use suture_fleet_api::software::Service;
+use suture_fleet_api::software::{LoadedFile, Service};
 use suture_host::Failure;
 use suture_host::processes::{self, Selection};
 use suture_host::software::{self, Running};
@@ -16,8 +16,8 @@ pub(super) enum Scope {
     Processes(BTreeSet<String>),
     /// A daemon whose process has another name, such as one in a JVM, with all its libraries.
     Daemon(String),
-    /// One package, module, crate or jar, wherever it runs.
-    Component(String),
+    /// One package, module, crate or jar, wherever it runs, and the stems of the files that are known to have it.
+    Component(String, BTreeSet<String>),
     /// One vulnerability, by any of its ids.
     Vulnerability(String),
 }
@@ -35,7 +35,10 @@ impl Scope {
                 Self::Daemon(word.to_owned())
             }
             Some(word) if running.iter().any(|found| found.service.has(word)) => {
-                Self::Component(word.to_owned())
+                let files = running.iter().flat_map(|found| &found.service.files);
+                let known =
+                    files.filter(|file| file.components.iter().any(|component| component.is_called(word)));
+                Self::Component(word.to_owned(), known.map(|file| stem(file).to_owned()).collect())
             }
             Some(word) if word.contains('-') => Self::Vulnerability(word.to_owned()),
             Some(word) => return Err(unknown(word)),
@@ -56,13 +59,22 @@ impl Scope {
         match self {
             Self::Daemon(word) => service.is_called(word),
             // A file that could not be identified may be that component too.
-            Self::Component(word) => {
-                service.has(word)
-                    || service.files.iter().any(|file| !file.gaps.is_empty() && file.name().contains(word))
+            Self::Component(word, stems) => {
+                let names_it = |text: &str| text.to_lowercase().contains(&word.to_lowercase());
+                let may_be_it = |file: &LoadedFile| {
+                    let is_alike = stems.contains(stem(file)) || names_it(file.name());
+                    file.gaps.iter().any(|gap| is_alike || names_it(&gap.subject) || names_it(&gap.reason))
+                };
+                service.has(word) || service.files.iter().any(may_be_it)
             }
             Self::Processes(_) | Self::Vulnerability(_) => true,
         }
     }
+}
+
+/// The name of a file without its version, or the digest that a packager has added.
+fn stem(file: &LoadedFile) -> &str {
+    file.name().split(['.', '-']).next().unwrap_or_default()
 }
 
 pub(super) fn unknown(word: &str) -> Failure {
@@ -112,4 +124,32 @@ pub(super) fn await_start(word: Option<&str>) -> Result<(), Failure> {
         std::thread::sleep(LOADING);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use suture_fleet_api::software::Gap;
+
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_component_includes_unidentified_files_that_may_have_it() {
+        let scope = Scope::Component("openssl".into(), ["libssl".into()].into());
+        for (path, reason, is_included) in [
+            ("/opt/libssl-3e69114b.so.1.1", "no record", true),
+            ("/opt/server", "it links OpenSSL statically", true),
+            ("/opt/libz.so", "no record", false),
+        ] {
+            let file = LoadedFile {
+                path: path.into(),
+                gaps: vec![Gap::new(path, reason, "")],
+                ..LoadedFile::default()
+            };
+            assert_eq!(
+                scope.includes(&Service { files: vec![file], ..Service::default() }),
+                is_included,
+                "{path}"
+            );
+        }
+    }
 }

@@ -16,13 +16,12 @@ use toml::Table;
 /// More processes with one name are workers that share their ports.
 const INSTANCES_MAX: usize = 64;
 
-/// The processes by their names, without those of Suture and of the kernel.
+/// The processes by their names, without those of the kernel.
 pub(crate) fn by_name(pids: &[i32]) -> BTreeMap<String, Vec<i32>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
     for pid in pids.iter().copied().filter(|pid| suture_os::process::runs_a_program(*pid)) {
         all.entry(software::name(pid)).or_default().push(pid);
     }
-    all.remove("suture");
     all
 }
 

@@ -222,6 +222,7 @@ fn recognise(
     voice: &dyn Voice,
 ) -> Result<(Vec<Recognised>, String), Failure> {
     let mut found = daemons::by_name(&processes::all()?);
+    found.remove("suture");
     found.retain(|name, pids| if names.is_empty() { daemons::serves(pids) } else { names.contains(name) });
     if let Some(name) = names.iter().find(|name| !found.contains_key(*name)) {
         return Err(Failure::by_target(format!("no process is named `{name}`"))

@@ -44,6 +44,7 @@ scenarios! {
     people
     sandboxed_crate
     scan_debian
+    scan_imports
     team_builder
     team_exposure
     team_proposal

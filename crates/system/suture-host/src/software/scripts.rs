@@ -14,6 +14,8 @@ use super::DELETED;
 const SHELLS: [&str; 5] = ["sh", "dash", "bash", "ksh", "zsh"];
 const LANGUAGES: [&str; 10] =
     ["perl", "python", "pypy", "ruby", "php", "node", "nodejs", "lua", "luajit", "tclsh"];
+/// How the names of programs and libraries begin that run applications which their settings name.
+const APPLICATION_SERVERS: &str = "daphne gunicorn hypercorn libphp mod_perl mod_wsgi php-cgi php-fpm puma starman unicorn uvicorn uwsgi waitress-serve";
 /// The entry of the auxiliary vector with the path that `execve` was given.
 const AT_EXECFN: u64 = 31;
 
@@ -30,6 +32,35 @@ pub(super) enum Script {
 /// Whether the program of a process is an interpreter.
 pub fn runs_script(pid: i32) -> bool {
     interpreter(pid).is_some()
+}
+
+pub(super) fn is_application_server(file: &str) -> bool {
+    let mut rests = APPLICATION_SERVERS.split(' ').filter_map(|start| file.strip_prefix(start));
+    rests.any(|rest| !rest.starts_with(char::is_alphabetic) && !rest.contains("exporter"))
+}
+
+/// Tells the files that the interpreter of a process can import. A shell's commands are processes of their own.
+pub(super) fn module_filter(pid: i32) -> Option<impl Fn(&str) -> bool> {
+    let extension = match interpreter(pid)? {
+        "perl" => ".pm",
+        "python" | "pypy" => ".py",
+        "ruby" => ".rb",
+        "php" => ".php",
+        "node" | "nodejs" => ".js",
+        "lua" | "luajit" => ".lua",
+        "tclsh" => ".tcl",
+        _ => return None,
+    };
+    // These have examples, and extensions of other programs.
+    let is_aside =
+        |path: &str| ["/doc/", "/gdb/", "/gcc/", "/apport/"].iter().any(|part| path.contains(part));
+    Some(move |path: &str| path.ends_with(extension) && !is_aside(path))
+}
+
+/// Where pip puts a module that takes precedence over the packaged one at `path`.
+pub(super) fn local_copy(pid: i32, path: &str) -> Option<String> {
+    let (module, program) = (path.strip_prefix("/usr/lib/python3/")?, process::program(pid).ok()?);
+    Some(format!("/usr/local/lib/{}/{module}", program.file_name()?.to_str()?.trim_end_matches(DELETED)))
 }
 
 fn interpreter(pid: i32) -> Option<&'static str> {
@@ -137,6 +168,13 @@ mod tests {
     fn an_interpreter_is_known_with_any_version() {
         let files = ["python3.11", "perl (deleted)", "dash", "sshd", "php-fpm8.2", "node_exporter"];
         assert_eq!(files.map(|file| language(file).is_some()), [true, true, true, false, false, false]);
+    }
+
+    #[test]
+    fn an_application_server_is_known_with_any_version() {
+        let files =
+            ["php-fpm8.2", "libphp8.2.so", "mod_wsgi.so-3.11", "uwsgi-core", "pumad", "php-fpm_exporter"];
+        assert_eq!(files.map(is_application_server), [true, true, true, true, false, false]);
     }
 
     #[test]

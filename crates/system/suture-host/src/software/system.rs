@@ -63,9 +63,21 @@ impl<'s> System<'s> {
         service.gaps.extend(jvm.iter().flat_map(|sources| jars::gaps(sources, target.pid)));
         service.main = jvm.as_ref().map(|sources| format!("{:.200}", sources.main)).unwrap_or_default();
         service.gaps.extend(other_code(target));
-        match self.script(target) {
-            Ok(script) => service.files.extend(script),
-            Err(gap) => service.gaps.push(gap),
+        let script = self.script(target).transpose();
+        let package = script.iter().flatten().find_map(LoadedFile::package);
+        let imports = package.map(|package| self.imports(target.pid, &package.name)).unwrap_or_default();
+        let servers = service.files.iter().chain(script.iter().flatten());
+        service.gaps.extend(
+            servers.filter(|file| scripts::is_application_server(file.name())).map(|file| {
+                Gap::new(&file.path, "it runs applications whose scripts are not checked", ACCEPT)
+            }),
+        );
+        for found in script.into_iter().chain(imports) {
+            match found {
+                Ok(file) if service.files.contains(&file) => {}
+                Ok(file) => service.files.push(file),
+                Err(gap) => service.gaps.push(gap),
+            }
         }
         service
     }
@@ -93,37 +105,47 @@ impl<'s> System<'s> {
 
     /// The script of a process. Only a package can identify it.
     fn script(&mut self, target: &TargetProcess) -> Result<Option<LoadedFile>, Gap> {
-        let gap = |subject: &str| {
-            Gap::new(subject, "it runs a script, of which only the interpreter is checked", ACCEPT)
-        };
-        let shown = |link: String| self.inside(&fs::read_link(link).unwrap_or_default().to_string_lossy());
         let absolute = |path: &str| {
-            Path::new(&shown(format!("/proc/{}/cwd", target.pid))).join(path).display().to_string()
+            Path::new(&self.link(&format!("/proc/{}/cwd", target.pid))).join(path).display().to_string()
         };
         let is_script = |path: &str| {
             let mut start = [0; 2];
             self.database.open(&absolute(path)).is_some_and(|mut file| file.read_exact(&mut start).is_ok())
                 && start == *b"#!"
         };
-        let path = match scripts::script(target, is_script) {
-            None => return Ok(None),
-            Some(Script::File(path)) => absolute(&path),
-            Some(Script::Input | Script::Other) => return Err(gap(&super::name(target.pid))),
+        match scripts::script(target, is_script) {
+            None => Ok(None),
+            Some(Script::File(path)) => self.packaged_script(target.pid, &absolute(&path)).map(Some),
+            Some(Script::Input | Script::Other) => Err(unchecked_script(&super::name(target.pid))),
+        }
+    }
+
+    /// An interpreter closes the modules that it has read, so one file stands for each package that a script may import.
+    fn imports(&mut self, pid: i32, package: &str) -> Vec<Result<LoadedFile, Gap>> {
+        let Some(is_module) = scripts::module_filter(pid) else { return Vec::new() };
+        let paths = self.database.files_of_dependencies(package, &is_module);
+        let identify = |path: String| {
+            let copy = scripts::local_copy(pid, &path).filter(|copy| self.database.open(copy).is_some());
+            self.packaged_script(pid, &copy.unwrap_or(path))
         };
-        let file = self.database.open(&path).ok_or_else(|| gap(&path))?;
-        let path = shown(format!("/proc/self/fd/{}", file.as_raw_fd()));
+        paths.into_iter().map(identify).collect()
+    }
+
+    fn packaged_script(&mut self, pid: i32, path: &str) -> Result<LoadedFile, Gap> {
+        let file = self.database.open(path).ok_or_else(|| unchecked_script(path))?;
+        let path = self.link(&format!("/proc/self/fd/{}", file.as_raw_fd()));
         // The interpreter has read the file at its start, so a later file says nothing.
-        let started = debian::started(target.pid);
+        let started = debian::started(pid);
         let is_current = file.metadata().is_ok_and(|file| !debian::has_changed(&file, started));
         let replaced = (!is_current).then_some(Replaced::After(started.as_second()));
         let ownership =
             self.database.identify(&path, || self.digests.md5(&file).filter(|_| is_current), replaced);
         if ownership == Ownership::Unpackaged {
-            return Err(gap(&path));
+            return Err(unchecked_script(&path));
         }
         let mut script = LoadedFile { path, ..LoadedFile::default() };
         debian::attribute(&mut script, ownership, !is_current);
-        script.gaps.pop().map_or(Ok(Some(script)), Err)
+        script.gaps.pop().map_or(Ok(script), Err)
     }
 
     /// Adds the package to what `read` finds in a file: the file itself, and then the jars in it.
@@ -158,6 +180,10 @@ impl<'s> System<'s> {
         Ok(self.known.entry(key).or_insert([whole].into_iter().chain(parts).collect()).clone())
     }
 
+    fn link(&self, link: &str) -> String {
+        self.inside(&fs::read_link(link).unwrap_or_default().to_string_lossy())
+    }
+
     /// A path of `/proc`, as the process sees it.
     fn inside(&self, path: &str) -> String {
         path.strip_prefix(&self.prefix)
@@ -177,6 +203,10 @@ fn other_code(target: &TargetProcess) -> BTreeSet<Gap> {
             && target.modules.iter().all(|module| module.path != **path)
     });
     paths.map(|path| Gap::new(path, "it is mapped as code, and is no 64-bit ELF file", ACCEPT)).collect()
+}
+
+fn unchecked_script(subject: &str) -> Gap {
+    Gap::new(subject, "it runs a script, of which only the interpreter is checked", ACCEPT)
 }
 
 fn unreadable(file: LoadedFile, error: &io::Error) -> LoadedFile {

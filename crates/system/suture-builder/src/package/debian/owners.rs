@@ -3,7 +3,7 @@
 mod history;
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Read;
 use std::os::fd::AsRawFd as _;
@@ -54,6 +54,10 @@ struct Entry {
     names: Vec<u8>,
     /// The digests of its configuration files, such as init scripts.
     conffiles: BTreeMap<String, String>,
+    /// The fields that name the packages which it may use.
+    uses: String,
+    /// Its field `Provides`.
+    provides: String,
 }
 
 /// Where the content of a file comes from.
@@ -120,6 +124,27 @@ impl Database {
                 .and_then(|replaced| self.earlier(entry, replaced))
                 .unwrap_or_else(|| Ownership::Unverified(entry.package.name.clone())),
         }
+    }
+
+    /// One wanted file of each installed package that a package depends on or recommends, directly or not.
+    pub fn files_of_dependencies(&self, package: &str, is_wanted: &dyn Fn(&str) -> bool) -> Vec<String> {
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        for entry in &self.index().packages {
+            for name in related(&entry.provides).chain([entry.package.name.as_str()]) {
+                by_name.entry(name).or_default().push(entry);
+            }
+        }
+        let (mut pending, mut files) = (vec![package], BTreeSet::new());
+        while let Some(name) = pending.pop() {
+            for entry in by_name.remove(name).into_iter().flatten() {
+                pending.extend(related(&entry.uses));
+                let sums = self.text(&format!("{}.md5sums", entry.info));
+                let mut paths =
+                    sums.lines().filter_map(|line| Some(format!("/{}", line.split_once("  ")?.1)));
+                files.extend(paths.find(|path| is_wanted(path)));
+            }
+        }
+        files.into_iter().collect()
     }
 
     /// The installed units of a source package.
@@ -223,9 +248,18 @@ impl Entry {
             package: Package { name, source, version, binary_version },
             architecture,
             names: Vec::new(),
+            uses: ["Pre-Depends", "Depends", "Recommends"]
+                .map(|name| field(name).unwrap_or_default())
+                .join(","),
+            provides: field("Provides").unwrap_or_default().to_owned(),
             conffiles: conffiles.map(|(path, digest)| (path.to_owned(), digest.to_owned())).collect(),
         })
     }
+}
+
+/// The names in a field such as `a (>= 1), b:any | c`.
+fn related(field: &str) -> impl Iterator<Item = &str> {
+    field.split([',', '|']).filter_map(|item| item.split([' ', '(', ':']).find(|name| !name.is_empty()))
 }
 
 fn packaged(package: Package, replaced_by: Option<String>) -> Ownership {
