@@ -24,7 +24,7 @@ pub(crate) enum Exit {
     TargetRefused = 4,
     /// A policy or a signature refuses.
     PolicyRefused = 5,
-    /// The patch is on, but old code still runs.
+    /// The patch is on, but old code is still in effect.
     NotProtected = 6,
 }
 

@@ -140,7 +140,7 @@ pub struct Process {
 impl Process {
     /// Why a patch that is on doesn't protect it yet.
     pub(crate) fn why_exposed(&self) -> Option<String> {
-        self.old_code.as_ref().map(|code| format!("the patch is on, but old code still runs: {code}"))
+        self.old_code.as_ref().map(|code| format!("the patch is on, but old code is still in effect: {code}"))
     }
 
     /// Whether it has one of these names, or belongs to one of these units.

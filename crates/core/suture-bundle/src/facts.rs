@@ -8,7 +8,7 @@ use serde::Serialize;
 use suture_delta::Delta;
 use suture_delta::format::DeltaId;
 use suture_delta::model::{BuildKind, Hooks, SectionKind};
-use suture_delta::report::{ChangedFunction, CriticalPath, DataChange, FunctionRef, Verdict};
+use suture_delta::report::{AlreadyRun, ChangedFunction, CriticalPath, DataChange, FunctionRef, Verdict};
 use suture_patch::Marks;
 
 use crate::Digest;
@@ -144,7 +144,7 @@ impl Facts {
             hooks: hooks(delta),
             code_bytes: size_of(&|kind| kind == SectionKind::Text),
             memory_bytes: size_of(&|kind| kind != SectionKind::Template),
-            notes: report.notes.clone(),
+            notes: report.already_run.iter().map(AlreadyRun::warning).chain(report.notes.clone()).collect(),
             marks: Marks {
                 groups: report.marked.clone(),
                 unmatched: report.unmatched.iter().map(|lost| lost.pattern.clone()).collect(),

@@ -117,6 +117,13 @@ pub struct AlreadyRun {
     pub why: String,
 }
 
+impl AlreadyRun {
+    /// The finding and its consequence, for a reviewer.
+    pub fn warning(&self) -> String {
+        format!("{} {}, so the patch alone does not protect a running process", self.function, self.why)
+    }
+}
+
 /// A function that only one of the builds has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FunctionRef {

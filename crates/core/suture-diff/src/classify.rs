@@ -32,7 +32,7 @@ pub fn classify(report: &Report) -> (Verdict, Vec<String>) {
         accepted => accepted + "no other",
     };
     let mut reasons = vec![format!(
-        "{} replaced, {} new; {no} {live}layout, no thread-local variable and no start code changes",
+        "{} replaced, {} new; {no} {live}layout and no thread-local variable changes",
         counted(report.changed.len(), "function"),
         report.new.len(),
     )];

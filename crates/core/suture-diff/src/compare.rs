@@ -143,7 +143,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
         return refused(report, refusals);
     };
     report.notes.extend(note);
-    report.notes.extend(probes::closed_to_probes(&delta.meta.sites));
+    report.notes.extend(probes::closed_to_probes(&delta.meta));
     (report.verdict, report.reasons) = classify(&report);
     delta.meta.report = report.clone();
     delta.meta.schema = delta.lowest_schema();

@@ -30,6 +30,7 @@ mod validate;
 use serde::{Deserialize, Serialize};
 use suture_delta::go::GoModule;
 use suture_delta::model::{JUMP_LEN, Range};
+use suture_delta::report::AlreadyRun;
 use thiserror::Error;
 
 use crate::direction::Direction;
@@ -170,6 +171,9 @@ pub struct Record {
     /// The variables through which the patch asks for its point of activation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub points: Vec<u64>,
+    /// Changed code whose results from before the patch may still be in use.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub already_run: Vec<AlreadyRun>,
 }
 
 /// The version of [`Record`], and of the code that patch images begin with, that this crate writes.

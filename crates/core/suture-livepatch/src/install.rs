@@ -240,6 +240,7 @@ fn record(
         symbols,
         frames: frames(delta, layout, base),
         errno: order.errno,
+        already_run: meta.report.already_run.clone(),
         go,
     })
 }

@@ -7,7 +7,7 @@ use suture_host::trust::permission;
 use suture_patch::PatchState;
 use suture_text::page::{counted, listed};
 
-use super::patching::{Fault, Operation};
+use super::patching::{Fault, Finished, Operation};
 use super::service::{self, Service};
 use super::snapshot;
 use crate::messages::{Answer, Broken, Check, Job, Observed, Phase, TIMED, Trial, patch_path};
@@ -88,10 +88,10 @@ impl<'j> Run<'j> {
         Ok(Self { job, service, warms_up, observed: Observed { deltas, ..Observed::default() } })
     }
 
-    fn operate(&mut self, verb: &'static str) -> Result<(), Fault> {
-        let pause = Operation::begin(verb, &patch_path(self.job.bases), &self.service)?.finish()?;
-        self.observed.pause_us = self.observed.pause_us.max(Some(pause));
-        Ok(())
+    fn operate(&mut self, verb: &'static str) -> Result<Finished, Fault> {
+        let finished = Operation::begin(verb, &patch_path(self.job.bases), &self.service)?.finish()?;
+        self.observed.pause_us = self.observed.pause_us.max(Some(finished.pause_us));
+        Ok(finished)
     }
 
     /// Checks that the service runs the code of its files and base patches, and no other.
@@ -119,10 +119,10 @@ impl<'j> Run<'j> {
     }
 
     fn hole_closed(&mut self) -> Result<String, Fault> {
-        self.operate("apply")?;
+        let Finished { caveat, .. } = self.operate("apply")?;
         match self.service.probe()? {
-            None => Ok("`probe` shows no hole, and the service still answers".to_owned()),
-            Some(how) => Err(how.into()),
+            None => Ok(format!("`probe` shows no hole, and the service still answers{caveat}")),
+            Some(how) => Err((how + &caveat).into()),
         }
     }
 
@@ -141,7 +141,7 @@ impl<'j> Run<'j> {
         let (pids, patch) = (self.service.pids(), patch_path(self.job.bases));
         let before = service::activity(&pids);
         let is_idle = || service::activity(&pids) == before;
-        let pause = self.phase(|service, phase| {
+        let Finished { pause_us: pause, caveat } = self.phase(|service, phase| {
             let mut operation = loop {
                 // A run may be over before its requests show. Then the operation begins with the next.
                 let has_shown = phase.runs > 0 && !is_idle();
@@ -162,7 +162,7 @@ impl<'j> Run<'j> {
             operation.finish()
         })?;
         self.observed.pause_us = self.observed.pause_us.max(Some(pause));
-        Ok(format!("the service was stopped for {pause} µs"))
+        Ok(format!("the service was stopped for {pause} µs{caveat}"))
     }
 
     fn load(&mut self, runs: u32) -> Result<String, Fault> {

@@ -33,7 +33,7 @@ Exit codes:
   3  the change can't be a hot patch
   4  the process or the rollout refused, and nothing was changed in it
   5  a policy or a signature refused
-  6  the patch is on, but old code still runs
+  6  the patch is on, but old code is still in effect
 
 Environment:
   SUTURE_LOG              what to log, such as `debug` or `suture_process=trace`; replaces -v

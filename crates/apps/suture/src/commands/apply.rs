@@ -39,7 +39,7 @@ pub(super) fn run(args: &ApplyArgs, act: &Act, console: &Console) -> Result<Exit
 fn warn_of_probes(patch: &PatchName, console: &Console) {
     for part in patch.parts() {
         if let Part::Delta(delta, _) = part
-            && let Some(warning) = probes::closed_to_probes(&delta.meta.sites)
+            && let Some(warning) = probes::closed_to_probes(&delta.meta)
         {
             console.note(&warning);
         }

@@ -169,16 +169,16 @@ fn old_code(row: &Row, page: &mut Page) {
     if row.old_code.is_empty() {
         return;
     }
-    page.heading(&format!("{} is not protected yet", row.pid));
+    let (yet, help) = if row.old_code.iter().any(|code| code.already_run.is_some()) {
+        ("", "restart it with the fixed build; the old build would run this code again before any patch")
+    } else {
+        (" yet", "close its old connections, or restart it; `suture ps` shows what remains")
+    };
+    page.heading(&format!("{} is not protected{yet}", row.pid));
     for remaining in &row.old_code {
         page.prose(INDENT, "old code:", Tone::Bad, &remaining.to_string());
     }
-    page.prose(
-        INDENT,
-        "help:",
-        Tone::Good,
-        "close its old connections, or restart it; `suture ps` shows what remains",
-    );
+    page.prose(INDENT, "help:", Tone::Good, help);
 }
 
 /// Names each replaced patch once, with the fixes that are gone for certain and those that may be.

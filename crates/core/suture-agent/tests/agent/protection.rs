@@ -66,7 +66,10 @@ fn a_process_is_exposed_while_old_code_goes_on_under_its_patch() {
         let status = node.status();
         let why =
             &status.bundles.iter().flat_map(|bundle| &bundle.processes).find(|own| own.is_on()).unwrap().why;
-        assert_eq!(*why, old_code.map(|code| format!("the patch is on, but old code still runs: {code}")));
+        assert_eq!(
+            *why,
+            old_code.map(|code| format!("the patch is on, but old code is still in effect: {code}"))
+        );
     }
 }
 

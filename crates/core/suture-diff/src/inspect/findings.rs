@@ -20,6 +20,19 @@ pub(super) fn verdict(report: &Report, text: &mut Page) {
     for reason in report.reasons.iter().filter(|reason| !refused(reason)) {
         text.prose(INDENT, "·", Tone::Faint, reason);
     }
+    if report.verdict == Verdict::Hot && !report.already_run.is_empty() {
+        already_run(report, text);
+    }
+}
+
+fn already_run(report: &Report, text: &mut Page) {
+    text.heading("a running process will not be protected");
+    for code in &report.already_run {
+        text.prose(INDENT, "·", Tone::Bad, &format!("{} {}", brief(&code.function), code.why));
+    }
+    let help =
+        "the results of the old code stay in use: restart with the fixed build, or let the patch repair them";
+    text.prose(INDENT, "help:", Tone::Good, help);
 }
 
 /// The report in a line.

@@ -261,7 +261,7 @@ fn the_judgement_names_its_reasons() {
     assert_eq!(
         reasons,
         [
-            "1 function is replaced, 0 new; no layout, no thread-local variable and no start code changes",
+            "1 function is replaced, 0 new; no layout and no thread-local variable changes",
             "touches consensus: handle -> raft_apply, and 1 more",
         ]
     );

@@ -260,6 +260,7 @@ pub(crate) fn record(sites: u64, hooks: RecordedHooks) -> Record {
         errno: None,
         go: None,
         points: Vec::new(),
+        already_run: Vec::new(),
         functions: Vec::new(),
     }
 }

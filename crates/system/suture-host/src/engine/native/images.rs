@@ -25,10 +25,16 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
         values: (values > 0).then_some(values),
         ..UNKNOWN
     };
-    match target.old_code(image) {
+    let mut found = match target.old_code(image) {
         Ok(remaining) => remaining.into_iter().map(known).collect(),
         Err(_) => vec![UNKNOWN],
-    }
+    };
+    found.extend(image.record.already_run.iter().filter(|_| image.head.switch).map(|code| OldCode {
+        function: Some(code.function.clone()),
+        already_run: Some(code.why.clone()),
+        ..UNKNOWN
+    }));
+    found
 }
 
 fn patch(target: &TargetProcess, images: &[&PatchImage]) -> Applied {

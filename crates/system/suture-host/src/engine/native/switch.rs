@@ -38,10 +38,11 @@ pub(super) fn operate(
             (End::Refused(refusal), Some(part)) => Some(explain_for(pid, part, refusal)),
             _ => None,
         };
-        let is_native = matches!(part, Some(Part::Delta(delta, _)) if delta.meta.go.is_none());
+        let leaves_nothing = matches!(part, Some(Part::Delta(delta, _))
+            if delta.meta.go.is_none() && delta.meta.report.already_run.is_empty());
         let may_be_on = matches!(outcome.end, End::Done | End::Already) && goal != Goal::Revert;
         let old_code =
-            if may_be_on && !is_native { lasting_old_code(&Native, pid, patch) } else { Vec::new() };
+            if may_be_on && !leaves_nothing { lasting_old_code(&Native, pid, patch) } else { Vec::new() };
         let name = name.clone();
         Row { pid, name, patch: patch.to_owned(), replaced: Vec::new(), old_code, outcome, explanation }
     };
