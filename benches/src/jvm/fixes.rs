@@ -65,5 +65,5 @@ fn try_live(trial: &Trial<'_>) -> Result<String, Failure> {
         .map(|own| format!(" with `{own}`"))
         .unwrap_or_default();
     let cure = if before == after { "" } else { "; the probe shows the cure" };
-    Ok(format!("live{option}{cure}{}", if has_old_code { "; old code goes on" } else { "" }))
+    Ok(format!("live{option}{cure}{}", if has_old_code { "; not protected" } else { "" }))
 }

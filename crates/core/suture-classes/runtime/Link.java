@@ -5,6 +5,7 @@ import static java.lang.invoke.MethodType.methodType;
 import java.lang.invoke.CallSite;
 import java.lang.invoke.ConstantCallSite;
 import java.lang.invoke.MethodHandle;
+import java.lang.invoke.MethodHandleInfo;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodHandles.Lookup;
 import java.lang.invoke.MethodType;
@@ -140,7 +141,13 @@ final class Link extends ClassValue<MethodHandle> {
                 return handle;
             }
         }
-        for (Method method : isAmongAdded ? new Method[0] : own.getDeclaredMethods()) {
+        Method[] methods;
+        try {
+            methods = isAmongAdded ? new Method[0] : own.getDeclaredMethods();
+        } catch (NoClassDefFoundError optional) {
+            return resolved(own);
+        }
+        for (Method method : methods) {
             boolean overrides = (method.getModifiers() & (Modifier.STATIC | Modifier.PRIVATE | Modifier.ABSTRACT)) == 0
                 && method.getName().equals(name)
                 && methodType(method.getReturnType(), Object.class, method.getParameterTypes()).equals(type);
@@ -154,6 +161,18 @@ final class Link extends ClassValue<MethodHandle> {
             }
         }
         return null;
+    }
+
+    /** Finds the method without loading the types of the other methods, which an absent library may have. */
+    private MethodHandle resolved(Class<?> owner) {
+        try {
+            Lookup lookup = inside(owner);
+            MethodHandle handle = lookup.findVirtual(owner, name, type.dropParameterTypes(0, 1));
+            MethodHandleInfo found = lookup.revealDirect(handle);
+            return found.getDeclaringClass() == owner && (found.getModifiers() & (Modifier.PRIVATE | Modifier.ABSTRACT)) == 0 ? handle : null;
+        } catch (ReflectiveOperationException | IllegalArgumentException absent) {
+            return null;
+        }
     }
 
     private static Lookup inside(Class<?> host) throws ReflectiveOperationException {

@@ -1,6 +1,6 @@
 //! Compares two jars from start to end.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use sha2::{Digest as _, Sha256};
@@ -19,7 +19,8 @@ use crate::lower::Plan;
 use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
 use crate::{
-    emit, fields, forwarding, lower, names, numbered, report, resources, selection, shapes, stacking,
+    emit, fields, forwarding, linkage, lower, moved_steps, names, numbered, removed, report, resources,
+    selection, shapes, stacking, state,
 };
 
 /// What is compared.
@@ -38,9 +39,10 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         let jar = Jar::open(input.jars[side], input.jars[side].len() as u64)?;
         classes(&jar).map(|classes| (jar, classes))
     };
-    let ((old_jar, old), (new_jar, mut new)) =
+    let ((old_jar, old), (new_jar, new)) =
         (open(0).map_err(|error| (0, error))?, open(1).map_err(|error| (1, error))?);
-    let mut findings = Findings { options, refusals: Vec::new(), notes: BTreeSet::new() };
+    let mut findings =
+        Findings { options, refusals: Vec::new(), notes: BTreeSet::new(), conditions: BTreeMap::new() };
     if !old.keys().any(|name| new.contains_key(name)) {
         findings.refuse(
             UnrelatedBuilds,
@@ -51,29 +53,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         );
         return Ok(refused(Report::default(), findings));
     }
-    for name in options.only.iter().filter(|name| !new.keys().any(|class| selection::is_named(class, name))) {
-        findings.refuse(
-            UnrelatedBuilds,
-            None,
-            name,
-            "the new jar has no such class or package",
-            "give --class a name such as org.example.Gate",
-        );
-    }
-    if !options.only.is_empty() {
-        let (mixed, needed) = selection::select(&old, &new, &options.only);
-        let left = selection::neighbours(&old, &new, &mixed);
-        findings.notes.extend((!left.is_empty()).then(|| {
-            format!(
-                "these call the changed code or are called by it, have changed too, and are left out: {}",
-                listed(&left, 12)
-            )
-        }));
-        new = mixed;
-        findings.notes.extend(
-            needed.iter().map(|name| format!("{name} comes along, because the chosen classes need it")),
-        );
-    }
+    let new = chosen(&old, new, &mut findings);
     let builds = [(&old_jar, &options.names.0), (&new_jar, &options.names.1)].map(|(jar, name)| BuildRef {
         build_id: jar.build_id(),
         name: name.clone(),
@@ -103,6 +83,9 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         starts: fields::starts(&versions, &mut findings),
         messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
     };
+    removed::check(&versions, &mut findings);
+    linkage::check([&old_jar, &new_jar], &versions, &mut findings);
+    state::check(&versions, &plan.starts, &mut findings);
     let mut lowered = lower::lower(&plan, &mut findings);
     stacking::cover_bases(&versions, &builds[0], &mut lowered, &mut findings);
     let mut report = report::describe(&versions, &lowered, &mut findings);
@@ -132,15 +115,48 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     }
     report.verdict = Verdict::Hot;
     report.reasons = vec!["each changed class keeps its members, and gets new bodies".to_owned()];
+    let conditions = findings.take_conditions();
+    report::describe_conditions(&conditions, &mut report, &mut findings);
     report.notes = findings.notes.into_iter().collect();
-    let delta = emit::delta(&versions, lowered, builds, report.clone(), options).map_err(unwritable)?;
+    let delta =
+        emit::delta(&versions, lowered, conditions, builds, report.clone(), options).map_err(unwritable)?;
     Ok(Comparison { report, delta: Some(delta) })
+}
+
+/// The new classes, or with `--class` those of the fix among the old ones.
+fn chosen(old: &Classes, mut new: Classes, findings: &mut Findings<'_>) -> Classes {
+    let options = findings.options;
+    for name in options.only.iter().filter(|name| !new.keys().any(|class| selection::is_named(class, name))) {
+        findings.refuse(
+            UnrelatedBuilds,
+            None,
+            name,
+            "the new jar has no such class or package",
+            "give --class a name such as org.example.Gate",
+        );
+    }
+    if !options.only.is_empty() {
+        let (mixed, needed) = selection::select(old, &new, &options.only);
+        let left = selection::neighbours(old, &new, &mixed);
+        findings.notes.extend((!left.is_empty()).then(|| {
+            format!(
+                "these call the changed code or are called by it, have changed too, and are left out: {}",
+                listed(&left, 12)
+            )
+        }));
+        new = mixed;
+        findings.notes.extend(
+            needed.iter().map(|name| format!("{name} comes along, because the chosen classes need it")),
+        );
+    }
+    new
 }
 
 fn renaming<'s>(old: &Classes, new: &Classes, suffix: &'s str, findings: &mut Findings<'_>) -> Renaming<'s> {
     let mut renaming = Renaming::new(suffix);
     numbered::renumber(old, new, &mut renaming);
     renaming.restyled_methods(old, new);
+    moved_steps::separate(old, new, &mut renaming, findings);
     for (given, action) in &findings.options.data {
         let fields = new.values().flat_map(|class| class.fields.iter().map(move |own| (&class.name, own)));
         let mut meant = fields

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use suture_classfile::{Error, shown};
-use suture_delta::jvm::{AddedClass, Classes, HostClass};
+use suture_delta::jvm::{AddedClass, Classes, Condition, HostClass};
 use suture_delta::model::{BuildRef, Hooks, Meta, SCHEMA_JVM, Section, SectionKind, Symbol, SymbolKind};
 use suture_delta::{Delta, Report};
 use suture_diff::Options;
@@ -14,6 +14,7 @@ use crate::versions::{Versions, lineage};
 pub(crate) fn delta(
     versions: &Versions<'_>,
     lowered: Lowered,
+    conditions: Vec<Condition>,
     [old, new]: [BuildRef; 2],
     report: Report,
     options: &Options,
@@ -67,7 +68,7 @@ pub(crate) fn delta(
         content: store("new", &name, bytes),
         name: shown(&name),
     });
-    let jvm = Some(Box::new(Classes { hosts, added: added.collect() }));
+    let jvm = Some(Box::new(Classes { hosts, added: added.collect(), conditions }));
     let meta = Meta {
         schema: SCHEMA_JVM,
         tool: format!("suture {}", env!("CARGO_PKG_VERSION")),
@@ -83,5 +84,7 @@ pub(crate) fn delta(
         jvm,
         report,
     };
-    Ok(Delta { meta, sections, symbols, references: Vec::new() })
+    let mut delta = Delta { meta, sections, symbols, references: Vec::new() };
+    delta.meta.schema = delta.lowest_schema();
+    Ok(delta)
 }

@@ -22,6 +22,8 @@ pub(crate) struct Start {
     pub(crate) instructions: Vec<Instruction>,
     /// Whether new objects must be told apart from live ones, because they begin with zero.
     pub(crate) is_for_live_only: bool,
+    /// Whether the author has said that it is right for live objects.
+    pub(crate) is_stated: bool,
 }
 
 /// By class and name.
@@ -48,9 +50,7 @@ pub(crate) fn starts(versions: &Versions<'_>, findings: &mut Findings<'_>) -> St
                         )
                     }),
                 (None, reason) => from_constructors(versions, new, field)
-                    .map(|own| {
-                        (own, "what each constructor gives it, whatever was set afterwards".to_owned())
-                    })
+                    .map(|own| (own, "what each constructor gives it".to_owned()))
                     .or_else(|| {
                         reason.map(|reason| {
                             (nothing.clone(), format!("zero or null; the author says: {reason}"))
@@ -64,9 +64,11 @@ pub(crate) fn starts(versions: &Versions<'_>, findings: &mut Findings<'_>) -> St
                         .notes
                         .insert(format!("{symbol} is new, and begins in live objects with {words}"));
                     let is_for_live_only = given.is_some() && instructions != nothing;
+                    let is_stated =
+                        given.is_some() || options.compatible_types.contains_key(&names::class(&new.name));
                     starts.insert(
                         (new.name.clone(), field.name.clone()),
-                        Start { instructions, is_for_live_only },
+                        Start { instructions, is_for_live_only, is_stated },
                     );
                 }
                 Err(message) => {

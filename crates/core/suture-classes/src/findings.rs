@@ -1,8 +1,9 @@
 //! Collects the refusals and notes of a comparison, and heeds the author's decisions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use suture_classfile::Class;
+use suture_delta::jvm::{Condition, Fact};
 use suture_delta::{Refusal, RefusalCode};
 use suture_diff::Options;
 
@@ -14,6 +15,8 @@ pub(crate) struct Findings<'o> {
     pub(crate) options: &'o Options,
     pub(crate) refusals: Vec<Refusal>,
     pub(crate) notes: BTreeSet<String>,
+    /// The reason of each condition, by its symbol, its facts, and whether it refuses.
+    pub(crate) conditions: BTreeMap<(String, Vec<Fact>, bool), String>,
 }
 
 impl Findings<'_> {
@@ -55,6 +58,42 @@ impl Findings<'_> {
             );
             self.refuse(code, class, symbol, message, &help);
         }
+    }
+
+    /// Refuses a change that can harm a process, unless the author accepts that.
+    pub(crate) fn refuse_or_accept(&mut self, code: RefusalCode, class: &Class, symbol: &str, message: &str) {
+        if self.options.ignored_symbols.contains(symbol) {
+            self.notes.insert(format!("the author accepts {symbol}, although {message}"));
+        } else {
+            let help = format!(
+                "if that can't happen in your program, say --ignore-symbol '{symbol}'; or else {RESTART}"
+            );
+            self.refuse(code, Some(class), symbol, message, &help);
+        }
+    }
+
+    /// Has the patch refused by each JVM with these facts.
+    pub(crate) fn refuse_if(&mut self, facts: Vec<Fact>, symbol: &str, why: &str) {
+        self.condition(facts, symbol, why, true);
+    }
+
+    /// Has each JVM with these facts count as not protected.
+    pub(crate) fn expose_if(&mut self, facts: Vec<Fact>, symbol: &str, why: &str) {
+        self.condition(facts, symbol, why, false);
+    }
+
+    fn condition(&mut self, mut facts: Vec<Fact>, symbol: &str, why: &str, refuses: bool) {
+        facts.dedup();
+        if self.options.ignored_symbols.contains(symbol) {
+            self.notes.insert(format!("the author accepts a JVM in which {symbol} {why}"));
+        } else {
+            self.conditions.entry((symbol.to_owned(), facts, refuses)).or_insert_with(|| why.to_owned());
+        }
+    }
+
+    pub(crate) fn take_conditions(&mut self) -> Vec<Condition> {
+        let all = std::mem::take(&mut self.conditions).into_iter();
+        all.map(|((function, facts, refuses), why)| Condition { function, why, facts, refuses }).collect()
     }
 
     /// Refuses for lack of a class outside the jar.

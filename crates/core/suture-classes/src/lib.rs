@@ -9,6 +9,8 @@
 //! A JVM lets a loaded class get new bodies, and nothing else. So the *host* keeps its members, and what the fix adds goes
 //! into a *companion* class.
 //!
+//! `state`, `removed`, `moved_steps` and `linkage` find what only a process can decide, and give the delta its *conditions*.
+//!
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
 
@@ -22,16 +24,21 @@ mod findings;
 mod forwarding;
 mod initialiser;
 pub mod jar;
+mod linkage;
 mod lower;
+mod moved_steps;
 mod names;
 mod numbered;
+mod removed;
 mod renaming;
 mod report;
 mod resources;
 mod selection;
 mod shapes;
 mod stacking;
+mod state;
 mod versions;
 
 pub use calls::calls_changed_code;
 pub use compare::{Input, compare};
+pub use linkage::link_conditions;

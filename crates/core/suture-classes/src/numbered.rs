@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use sha2::{Digest as _, Sha256};
-use suture_classfile::access::SYNTHETIC;
+use suture_classfile::access::{PRIVATE, SYNTHETIC};
 use suture_classfile::{Class, Member, Method};
 
 use crate::names::{self, outermost};
@@ -29,7 +29,10 @@ pub(crate) fn is_numbered_class(name: &str) -> bool {
 pub(crate) fn is_numbered(method: &Method) -> bool {
     let ends_in_number =
         method.name.trim_end_matches("$adapted").ends_with(|last: char| last.is_ascii_digit());
-    method.access & SYNTHETIC != 0 && ends_in_number && method.name.contains('$')
+    // Kotlin doesn't mark the bodies of its lambdas as synthetic.
+    let is_generated =
+        method.access & SYNTHETIC != 0 || method.access & PRIVATE != 0 && method.name.contains("lambda");
+    is_generated && ends_in_number && method.name.contains('$')
 }
 
 /// Gives the new things the old numbers, and the others a name with the suffix.
@@ -201,8 +204,9 @@ fn spelled(method: &Method) -> String {
     format!("{} {} {} {code:?}", method.access, method.name, method.descriptor)
 }
 
-/// A text without the digits after each `$`.
+/// A text without the digits after each `$`, and after the `lambda-` of Kotlin before 1.8.
 pub(crate) fn erased(text: &str) -> String {
+    let text = text.replace("lambda-", "lambda$");
     let mut parts = text.split_inclusive('$');
     parts
         .next()

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, HashMap};
 use suture_classfile::access::{PRIVATE, STATIC};
 use suture_classfile::opcode::{INVOKEINTERFACE, INVOKEVIRTUAL};
 use suture_classfile::{Class, Method, shown};
-use suture_delta::report::{ChangedFunction, DataChange, FunctionRef};
+use suture_delta::jvm::{Condition, Fact};
+use suture_delta::report::{AlreadyRun, ChangedFunction, DataChange, FunctionRef};
 use suture_delta::{RefusalCode, Report};
 use suture_diff::critical::{self, Listing, Start};
 
 use crate::findings::Findings;
 use crate::lower::Lowered;
-use crate::names::{self, CONSTRUCTOR, INITIALISER};
+use crate::names::{self, CONSTRUCTOR};
 use crate::numbered::{is_numbered, is_numbered_class};
 use crate::versions::{Classes, Versions, lineage};
 
@@ -23,30 +24,6 @@ pub(crate) fn describe(versions: &Versions<'_>, lowered: &Lowered, findings: &mu
         let before = &class.methods[*index];
         let after = fixed.method(&before.name, &before.descriptor).unwrap_or(before);
         let FunctionRef { name, symbol, file, line, size } = function(fixed, after);
-        if before.name == CONSTRUCTOR && before != after {
-            findings.notes.insert(format!(
-                "{name} has changed, which misses the objects of {} that exist",
-                names::class(&class.name)
-            ));
-        }
-        let calls = |caller: &&Method| {
-            caller
-                .code
-                .iter()
-                .flat_map(names::uses)
-                .any(|(_, used)| used.owner == class.name && used.name == before.name)
-        };
-        let callers: Vec<_> = fixed.methods.iter().filter(calls).map(|caller| caller.name.as_str()).collect();
-        if before.access & PRIVATE != 0 && callers == [INITIALISER] && !is_numbered(before) && before != after
-        {
-            let message = "only the static initialiser calls it, which has run already";
-            findings.refuse_or_leave(
-                RefusalCode::InitChanged,
-                Some(fixed),
-                &names::member(&class.name, &before.name),
-                message,
-            );
-        }
         report.changed.push(ChangedFunction {
             name,
             symbol,
@@ -95,6 +72,32 @@ pub(crate) fn describe(versions: &Versions<'_>, lowered: &Lowered, findings: &mu
     let listings = [old, new].map(|side| listing(side, &changed));
     critical::follow_listings(&listings, &findings.options.marks, &mut report);
     report
+}
+
+/// Names each member once. The delta has all its conditions.
+pub(crate) fn describe_conditions(
+    conditions: &[Condition],
+    report: &mut Report,
+    findings: &mut Findings<'_>,
+) {
+    for group in conditions.chunk_by(|one, next| one.function == next.function) {
+        if let Some(Condition { function, why, .. }) =
+            group.iter().filter(|condition| !condition.refuses).min_by_key(|condition| condition.why.len())
+        {
+            report.already_run.push(AlreadyRun { function: function.clone(), why: why.clone() });
+        }
+        // Nearly each new member has a condition on proxies or on other patches, which seldom holds.
+        let is_likely = |condition: &&Condition| {
+            condition.refuses
+                && !matches!(
+                    condition.facts[..],
+                    [Fact::Proxy(_) | Fact::AddedMethod(..) | Fact::AddedField(..)]
+                )
+        };
+        if let Some(Condition { function, why, .. }) = group.iter().find(is_likely) {
+            findings.notes.insert(format!("a JVM may refuse the patch: {function} {why}"));
+        }
+    }
 }
 
 fn only_in(side: &Classes, other: &Classes) -> Vec<FunctionRef> {

@@ -1,12 +1,13 @@
 //! Refuses the changes of a class that no rewriting can carry into a running JVM.
 
-use std::collections::BTreeSet;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use suture_classfile::access::{
     ABSTRACT, ENUM, FINAL, INTERFACE, NATIVE, PRIVATE, PUBLIC, STATIC, SYNCHRONIZED, SYNTHETIC, TRANSIENT,
     VOLATILE,
 };
-use suture_classfile::{Class, Field, Instruction, Method, Value};
+use suture_classfile::{Attribute, Class, Field, Instruction, Method, Value};
 use suture_delta::RefusalCode::{InitChanged, TypeLayoutChanged, UnresolvedReference, VtableChanged};
 
 use crate::findings::{Findings, RESTART};
@@ -15,12 +16,12 @@ use crate::names::{self, CONSTRUCTOR, INITIALISER};
 use crate::versions::{Found, Versions};
 
 /// Serialization looks these up by name.
-const BY_REFLECTION: [&str; 5] =
+pub(crate) const BY_REFLECTION: [&str; 5] =
     ["readObject", "writeObject", "readObjectNoData", "readResolve", "writeReplace"];
 
 /// `releases` are the version numbers of the two jars.
 pub(crate) fn check(versions: &Versions<'_>, releases: Option<(&str, &str)>, findings: &mut Findings<'_>) {
-    for (old, new) in versions.pairs() {
+    for (old, new) in versions.pairs().filter(|(old, new)| !std::ptr::eq(*old, *new)) {
         let name = names::class(&old.name);
         if (old.file.access ^ new.file.access) & INTERFACE != 0
             || !old.file.access & new.file.access & PUBLIC != 0
@@ -31,6 +32,7 @@ pub(crate) fn check(versions: &Versions<'_>, releases: Option<(&str, &str)>, fin
             findings.refuse(TypeLayoutChanged, Some(new), &name, "its modifiers have changed", RESTART);
         }
         annotations(new, &name, &old.annotations, &new.annotations, findings);
+        metadata(old, new, findings);
         new.fields.iter().for_each(|own| field(old, new, own, findings));
         new.methods
             .iter()
@@ -72,13 +74,46 @@ fn only_names_release(old: &Class, new: &Class, (before, after): (&str, &str)) -
     before.contains('.') && old.method(INITIALISER, "()V") == method.as_ref()
 }
 
+/// Whether an annotation may have an effect at run time.
+pub(crate) fn matters(annotation: &str) -> bool {
+    let harmless = ["Ljava/lang/", "Ljavax/annotation/N", "Lorg/jspecify/", "Lorg/checkerframework/"];
+    annotation.starts_with("Ljava/lang/annotation/")
+        || !harmless.iter().any(|start| annotation.starts_with(start))
+}
+
+/// A loaded class keeps the metadata of the old jar, which serializers and validators read.
+fn metadata(old: &Class, new: &Class, findings: &mut Findings<'_>) {
+    fn members(class: &Class) -> BTreeMap<(&str, &str), &[Attribute]> {
+        let fields =
+            class.fields.iter().map(|field| (&*field.name, &*field.descriptor)).zip(&class.file.fields);
+        let methods =
+            class.methods.iter().map(|method| (&*method.name, &*method.descriptor)).zip(&class.file.methods);
+        let all = fields.chain(methods.filter(|(_, entry)| entry.access & (PRIVATE | SYNTHETIC) == 0));
+        all.map(|(key, entry)| (key, &entry.attributes[..]))
+            .chain([(("", ""), &class.file.attributes[..])])
+            .collect()
+    }
+    let before = members(old);
+    for (key @ (name, _), attributes) in members(new) {
+        let Some(previous) = before.get(&key) else { continue };
+        let [was, is] =
+            [old.file.metadata(previous), new.file.metadata(attributes)].map(Result::unwrap_or_default);
+        // An option of the compiler decides whether a class has the names of parameters.
+        let differs = |kind: &&&str| {
+            was.get(*kind) != is.get(*kind)
+                && (**kind != "parameter names" || was.contains_key(*kind) && is.contains_key(*kind))
+        };
+        if let Some(kind) = was.keys().chain(is.keys()).find(differs) {
+            let symbol =
+                if name.is_empty() { names::class(&new.name) } else { names::member(&new.name, name) };
+            let message = format!("its {kind} have changed, and the loaded class keeps the old ones");
+            findings.refuse_or_leave(TypeLayoutChanged, Some(new), &symbol, &message);
+        }
+    }
+}
+
 fn annotations(class: &Class, symbol: &str, old: &[String], new: &[String], findings: &mut Findings<'_>) {
-    // These have no effect at run time.
-    let matters = |own: &&String| {
-        !own.starts_with("Ljava/lang/")
-            && !own.starts_with("Ljavax/annotation/N")
-            && !own.starts_with("Lorg/jspecify/")
-    };
+    let matters = |text: &&String| matters(text);
     if !old.iter().filter(matters).eq(new.iter().filter(matters)) {
         findings.refuse_or_leave(
             TypeLayoutChanged,
@@ -194,16 +229,19 @@ fn is_overridden(versions: &Versions<'_>, class: &Class, method: &Method) -> boo
 
 /// New code may use only what the other jars of the process have.
 fn outside(versions: &Versions<'_>, findings: &mut Findings<'_>) {
-    let known: BTreeSet<_> =
-        versions.old.values().flat_map(|class| names::uses_in(class)).map(|(_, used)| used).collect();
-    for class in versions.new.values() {
-        for (_, used) in names::uses_in(class).filter(|(_, used)| !known.contains(used)) {
+    let all = || versions.old.values().flat_map(|class| names::uses_in(class)).map(|(_, used)| used);
+    let known = LazyCell::new(|| all().collect::<BTreeSet<_>>());
+    for class in versions.changed_classes() {
+        let before: BTreeSet<_> =
+            versions.old.get(&class.name).into_iter().flat_map(|old| names::uses_in(old)).collect();
+        for (_, used) in names::uses_in(class).filter(|used| !before.contains(used)) {
             let symbol = names::member(&used.owner, &used.name);
             // Calls of method handles have the types of their arguments.
             match versions.resolve(used) {
                 Found::In(..) => {}
                 _ if used.owner.starts_with("java/lang/invoke/") => {}
                 Found::Unknown(name) if name.starts_with("java/") => {}
+                _ if known.contains(used) => {}
                 Found::Unknown(name) => findings.lack(class, &names::class(&class.name), &name),
                 Found::Nowhere => {
                     let message = format!("it uses {symbol}, which the program doesn't have");

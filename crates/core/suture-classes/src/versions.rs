@@ -17,6 +17,8 @@ pub(crate) type Library<'l> = &'l dyn Fn(&str) -> Option<Vec<u8>>;
 pub(crate) struct Versions<'l> {
     pub(crate) old: Classes,
     pub(crate) new: Classes,
+    /// The names of the classes that differ between the jars.
+    changed: BTreeSet<String>,
     library: Library<'l>,
     outside: RefCell<HashMap<String, Option<Rc<Class>>>>,
 }
@@ -32,7 +34,14 @@ pub(crate) enum Found {
 
 impl<'l> Versions<'l> {
     pub(crate) fn new(old: Classes, new: Classes, library: Library<'l>) -> Self {
-        Self { old, new, library, outside: RefCell::new(HashMap::from([(OBJECT.to_owned(), object())])) }
+        let changed = changed_pairs(&old, &new).map(|(class, _)| class.name.clone()).collect();
+        Self {
+            old,
+            new,
+            changed,
+            library,
+            outside: RefCell::new(HashMap::from([(OBJECT.to_owned(), object())])),
+        }
     }
 
     fn class(&self, side: &Classes, name: &str) -> Option<Rc<Class>> {
@@ -73,6 +82,17 @@ impl<'l> Versions<'l> {
         self.old.values().filter_map(|old| Some((&**old, &**self.new.get(&old.name)?)))
     }
 
+    /// The pairs whose modifiers or members differ.
+    pub(crate) fn changed_pairs(&self) -> impl Iterator<Item = (&Class, &Class)> {
+        self.changed.iter().map(|name| (&*self.old[name], &*self.new[name]))
+    }
+
+    /// The classes of the new jar that are changed or added.
+    pub(crate) fn changed_classes(&self) -> impl Iterator<Item = &Class> {
+        let all = self.new.values().map(|class| &**class);
+        all.filter(|class| self.changed.contains(&class.name) || !self.old.contains_key(&class.name))
+    }
+
     /// Whether a method has code only in the new version of an old class.
     pub(crate) fn gains_code(&self, class: &str, name: &str, descriptor: &str) -> bool {
         let has_code = |side: &Classes| {
@@ -103,6 +123,18 @@ impl<'l> Versions<'l> {
     pub(crate) fn supertypes(&self, side: &Classes, name: &str) -> BTreeSet<String> {
         self.lineage(side, name).into_iter().skip(1).map(|(name, _)| name).collect()
     }
+}
+
+/// As [`Versions::changed_pairs`].
+pub(crate) fn changed_pairs<'c>(
+    old: &'c Classes,
+    new: &'c Classes,
+) -> impl Iterator<Item = (&'c Class, &'c Class)> {
+    let pairs = old.values().filter_map(|old| Some((&**old, &**new.get(&old.name)?)));
+    pairs.filter(|(old, new)| {
+        !std::ptr::eq(*old, *new)
+            && (old.file.access, &old.fields, &old.methods) != (new.file.access, &new.fields, &new.methods)
+    })
 }
 
 /// As [`Versions::lineage`], with the classes that `find` knows.

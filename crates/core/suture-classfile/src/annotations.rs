@@ -24,8 +24,26 @@ pub(crate) fn of(attributes: &[Attribute], pool: &Pool) -> Result<Vec<String>, E
     if let Some(mut reader) = Attribute::find(attributes, pool, "AnnotationDefault") {
         all.push(value(&mut reader, pool, 0)?);
     }
+    if let Some(mut reader) = Attribute::find(attributes, pool, "RuntimeVisibleTypeAnnotations") {
+        // Some compilers write malformed ones, and the JVM loads such a class all the same.
+        let read = reader.list(|reader| of_type(reader, pool));
+        all.extend(read.unwrap_or_else(|_| alloc::vec!["malformed".into()]));
+    }
     all.sort();
     Ok(all)
+}
+
+fn of_type(reader: &mut Reader<'_>, pool: &Pool) -> Result<String, Error> {
+    let kind = reader.u8()?;
+    let target = reader.take(match kind {
+        0x13..=0x15 => 0,
+        0x00 | 0x01 | 0x16 => 1,
+        0x10..=0x12 | 0x17 => 2,
+        _ => return Err(Error("an annotation of code is outside the code")),
+    })?;
+    let steps = reader.u8()?;
+    let path = reader.take(2 * usize::from(steps))?;
+    Ok(format!("{} of type {kind} {target:?} {path:?}", annotation(reader, pool, 0)?))
 }
 
 fn annotation(reader: &mut Reader<'_>, pool: &Pool, depth: u8) -> Result<String, Error> {

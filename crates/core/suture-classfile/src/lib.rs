@@ -24,6 +24,7 @@ mod code;
 pub mod descriptor;
 mod file;
 mod loaded;
+mod metadata;
 pub mod opcode;
 mod pool;
 

@@ -173,6 +173,11 @@ impl Pool {
         }
     }
 
+    /// The name of the class, module or package at an index.
+    pub(crate) fn name(&self, index: u16) -> Result<&str, Error> {
+        if let Constant::One(7 | 19 | 20, name) = self.get(index)? { self.text(*name) } else { Err(WRONG) }
+    }
+
     fn name_and_type(&self, index: u16) -> Result<(String, String), Error> {
         let Constant::Two(12, name, descriptor) = *self.get(index)? else { return Err(WRONG) };
         Ok((self.text(name)?.into(), self.text(descriptor)?.into()))

@@ -9,6 +9,50 @@ pub struct Classes {
     pub hosts: Vec<HostClass>,
     /// Those that a loader gets with the first host, each after its supertypes.
     pub added: Vec<AddedClass>,
+    /// The states of a JVM in which the patch would do harm, or would not protect it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conditions: Vec<Condition>,
+}
+
+/// A state of a JVM at the moment when a patch is switched on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Condition {
+    /// The member or class that it is about, such as `org.example.Gate.<init>`.
+    pub function: String,
+    /// The reason, as a clause that follows the name.
+    pub why: String,
+    /// The condition holds if all of them do.
+    pub facts: Vec<Fact>,
+    /// Whether the patch is then refused. Otherwise it is applied, and the process is not protected.
+    pub refuses: bool,
+}
+
+/// A fact about a JVM. Classes have names such as `org/example/Gate`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fact {
+    /// The initialisation of the class has begun.
+    Initialised(String),
+    /// An object of the class or of a subtype is reachable.
+    Objects(String),
+    /// A thread is in a method of this class and name.
+    Running(String, String),
+    /// The type has a generated proxy class.
+    Proxy(String),
+    /// Another patch has added the field of this class and name.
+    AddedField(String, String),
+    /// The patch of another jar adds a method of this class and name.
+    AddedMethod(String, String),
+    /// The jar is loaded as a named module.
+    NamedModule,
+    /// A security manager is installed.
+    SecurityManager,
+    /// The JVM is older than this version of Java.
+    JavaBefore(u16),
+    /// A loader of the jar doesn't find the class.
+    LacksClass(String),
+    /// A loader of the jar finds the class, but no member of this name and descriptor.
+    LacksMember(String, String, String),
 }
 
 /// A class that gets new bodies.

@@ -117,8 +117,8 @@ impl Delta {
             SCHEMA_OLD_STATE
         } else if self.meta.go.as_ref().is_some_and(|go| go.runtime.scheduler.is_some()) {
             SCHEMA_SCHEDULER
-        } else if self.meta.jvm.is_some() {
-            SCHEMA_JVM
+        } else if let Some(classes) = &self.meta.jvm {
+            if classes.conditions.is_empty() { SCHEMA_JVM } else { SCHEMA_OLD_STATE }
         } else if self.meta.go.is_some()
             || relocations.clone().any(|relocation| relocation.kind == RelocationKind::Module32)
         {

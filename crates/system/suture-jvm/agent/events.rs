@@ -7,9 +7,9 @@ use alloc::vec::Vec;
 use suture_classfile::{Class, shown};
 
 use crate::jvm::{Jvm, Object};
-use crate::read_back;
-use crate::request::Patch;
+use crate::request::{Host, Patch};
 use crate::state::STATE;
+use crate::{conditions, read_back};
 
 /// Flags of a thread: it carries out a switch, or it defines added classes.
 pub const SWITCHES: usize = 1;
@@ -17,12 +17,12 @@ const DEFINES: usize = 2;
 
 /// The bytes for the JVM to take instead of `bytes`.
 pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) -> Option<Vec<u8>> {
-    let (patch, index) = STATE.with(|state| state.host(name))?;
+    let Some((patch, index)) = STATE.with(|state| state.host(name)) else {
+        return is_loaded.then(|| original(name, bytes))?;
+    };
     let (host, hash) = (patch.hosts.get(index)?, jvm.hash(loader));
     let is_switch = is_loaded && jvm.flags() & SWITCHES != 0;
-    let runs_as_old =
-        || Class::read(bytes).is_ok_and(|own| Class::read(&host.old).is_ok_and(|old| own.runs_as(&old)));
-    let fits = !loader.is_null() && (bytes == host.old || runs_as_old());
+    let fits = !loader.is_null() && is_old(host, bytes);
     let first_fits = STATE.with(|state| {
         state.round.seen.insert((hash, name.into()));
         state.switching.iter_mut().for_each(|own| own.has_effect |= !is_switch);
@@ -61,9 +61,24 @@ pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]
     }
 }
 
+fn is_old(host: &Host, bytes: &[u8]) -> bool {
+    bytes == host.old
+        || Class::read(bytes).is_ok_and(|class| Class::read(&host.old).is_ok_and(|old| class.runs_as(&old)))
+}
+
+/// The file of the old jar, for a revert. The file that `HotSpot` rebuilds can lack attributes or be malformed (JDK-8240908, JDK-8315575).
+fn original(name: &str, rebuilt: &[u8]) -> Option<Vec<u8>> {
+    let leaving = STATE.with(|state| state.leaving.clone());
+    let mut hosts = leaving.iter().flat_map(|patch| &patch.hosts);
+    hosts.find(|host| host.name == name && is_old(host, rebuilt)).map(|host| host.old.clone())
+}
+
 /// A class has been loaded, or linked.
 pub fn class(jvm: &Jvm, class: Object, is_linked: bool) {
     let name = jvm.name(class).unwrap_or_default();
+    if is_linked {
+        conditions::linked(jvm, class, &name);
+    }
     let Some((patch, index)) = STATE.with(|state| state.host(&name)) else { return };
     let loader = jvm.loader(class);
     let hash = jvm.hash(loader);

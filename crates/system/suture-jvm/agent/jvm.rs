@@ -1,6 +1,5 @@
 //! JVMTI and JNI. Their specifications fix the position of each function in its table.
 
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ffi::{CStr, c_char, c_void};
@@ -15,6 +14,8 @@ type Pointer = *mut c_void;
 const NULL: Pointer = null_mut();
 /// `ClassFileLoadHook`, `ClassLoad` and `ClassPrepare`.
 const EVENTS: [i32; 3] = [54, 55, 56];
+/// JVMTI 1.2.
+const VERSION: i32 = 0x3001_0200;
 const VM_INIT: i32 = 50;
 /// `can_get_bytecodes`, `can_get_constant_pool` and `can_retransform_classes`.
 const CAPABILITIES: [u64; 2] = [1 << 3 | 1 << 35 | 1 << 37, 0];
@@ -38,7 +39,11 @@ macro_rules! tool {
 }
 
 mod code;
+mod heap;
+mod linkage;
 mod stacks;
+
+pub use heap::Weak;
 
 /// A local reference, which holds until the [`Jvm`] that has made it is dropped.
 #[derive(Clone, Copy)]
@@ -95,7 +100,7 @@ fn tools(vm: Pointer) -> Option<Pointer> {
         let events = [on_file as Pointer, on_class::<false> as Pointer, on_class::<true> as Pointer];
         let callbacks = [&[on_start as Pointer, NULL, NULL, NULL][..], &events].concat();
         // GetEnv, AddCapabilities, SetEventCallbacks
-        let works = call!(vm, 6, &raw mut tools, 0x3001_0200 => i32) == 0
+        let works = call!(vm, 6, &raw mut tools, VERSION => i32) == 0
             && call!(tools, 141, CAPABILITIES.as_ptr() => i32) == 0
             && call!(tools, 121, callbacks.as_ptr(), size_of_val(&callbacks[..]) as i32 => i32) == 0;
         TOOLS.store(works.then_some(tools)?, Ordering::Release);
@@ -284,10 +289,7 @@ impl Jvm {
 
     /// The class of a name in a loader, which is defined unless the loader has it.
     pub fn define(&self, loader: Object, name: &str, content: &[u8]) -> Result<Object, String> {
-        let dotted: Vec<u8> =
-            format!("{}\0", name.replace('/', ".")).chars().map(|byte| byte as u8).collect();
-        let dotted = call!(self.jni, 167, dotted.as_ptr() => Object); // NewStringUTF
-        self.thrown()?;
+        let dotted = self.string(&name.replace('/', "."))?;
         let known = || {
             let class =
                 self.invoke(loader, c"findLoadedClass", c"(Ljava/lang/String;)Ljava/lang/Class;", dotted);

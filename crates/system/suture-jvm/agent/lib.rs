@@ -11,7 +11,9 @@
 
 extern crate alloc;
 
+mod conditions;
 mod events;
+mod facts;
 #[expect(unsafe_code, reason = "the JVM is called through tables of functions")]
 mod jvm;
 mod old_code;
@@ -62,6 +64,7 @@ fn attached(jvm: Result<Jvm, String>, path: &str) {
             return Err("no-resources it can't open another file".into());
         }
         let done = request.change.map_or(Ok(0), |change| switch::carry_out(&jvm, change));
+        conditions::review(&jvm, request.searches);
         STATE.with(|state| state.is_redefined = false);
         let found = old_code::find(&jvm);
         STATE.with(|state| {

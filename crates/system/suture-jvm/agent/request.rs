@@ -11,6 +11,8 @@ pub struct Request {
     pub serial: u32,
     /// `None` only counts old frames.
     pub change: Option<Change>,
+    /// Whether to search the heap again for the objects that old code has made.
+    pub searches: bool,
 }
 
 pub struct Change {
@@ -38,6 +40,68 @@ pub struct Patch {
     pub id: String,
     pub hosts: Vec<Host>,
     pub added: Vec<Added>,
+    pub conditions: Vec<Condition>,
+}
+
+/// As in `suture-delta/src/jvm.rs`.
+pub struct Condition {
+    pub text: String,
+    pub refuses: bool,
+    pub facts: Vec<Fact>,
+}
+
+pub enum Fact {
+    Initialised(String),
+    Objects(String),
+    Running(String, String),
+    Proxy(String),
+    NamedModule,
+    SecurityManager,
+    JavaBefore(u32),
+    LacksClass(String),
+    LacksMember(String, String, String),
+    /// `suture` has ruled it out.
+    OfOtherPatches,
+    /// A newer `suture` has sent it.
+    Unknown,
+}
+
+impl Condition {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, Error> {
+        let fact = |reader: &mut Reader<'_>| {
+            let mut words = reader.list(text)?.into_iter();
+            let mut next = || words.next().unwrap_or_default();
+            Ok(match next().as_str() {
+                "initialised" => Fact::Initialised(next()),
+                "objects" => Fact::Objects(next()),
+                "running" => Fact::Running(next(), next()),
+                "proxy" => Fact::Proxy(next()),
+                "named-module" => Fact::NamedModule,
+                "security-manager" => Fact::SecurityManager,
+                "java-before" => next().parse().map_or(Fact::Unknown, Fact::JavaBefore),
+                "lacks-class" => Fact::LacksClass(next()),
+                "lacks-member" => Fact::LacksMember(next(), next(), next()),
+                "other-patches" => Fact::OfOtherPatches,
+                _ => Fact::Unknown,
+            })
+        };
+        Ok(Self { text: text(reader)?, refuses: reader.u8()? != 0, facts: reader.list(fact)? })
+    }
+
+    /// The class whose objects it asks about.
+    pub fn objects(&self) -> Option<&str> {
+        self.facts
+            .iter()
+            .find_map(|fact| if let Fact::Objects(class) = fact { Some(class.as_str()) } else { None })
+    }
+
+    pub fn is_about_state(&self) -> bool {
+        !self.refuses || self.facts.iter().any(|fact| matches!(fact, Fact::Initialised(_) | Fact::Objects(_)))
+    }
+
+    pub fn is_about_frames(&self) -> bool {
+        matches!(self.facts[..], [Fact::Running(..)])
+    }
 }
 
 pub struct Host {
@@ -67,8 +131,8 @@ impl Request {
     pub fn read(file: &[u8]) -> Result<Self, Error> {
         let reader = &mut Reader(file);
         let serial = reader.u32()?;
-        if reader.0.is_empty() {
-            return Ok(Self { serial, change: None });
+        if let [] | [_] = reader.0 {
+            return Ok(Self { serial, change: None, searches: !reader.0.is_empty() });
         }
         let host = |reader: &mut Reader<'_>| {
             let (old, new) = (bytes(reader)?, bytes(reader)?);
@@ -80,9 +144,14 @@ impl Request {
             Ok(Added { name: ClassFile::read(&content)?.name()?, content, extends_old: reader.u8()? != 0 })
         };
         let listing = text(reader)?;
-        let patches = reader.list(|reader| {
+        let mut patches = reader.list(|reader| {
             Ok((
-                Patch { id: text(reader)?, hosts: reader.list(host)?, added: reader.list(added)? },
+                Patch {
+                    id: text(reader)?,
+                    hosts: reader.list(host)?,
+                    added: reader.list(added)?,
+                    conditions: Vec::new(),
+                },
                 reader.u8()? != 0,
             ))
         })?;
@@ -93,6 +162,11 @@ impl Request {
             let mut names = || text(reader).map(|all| all.split_terminator(';').map(String::from).collect());
             Earlier { methods: names()?, classes: names()?, hosts: names()? }
         };
-        Ok(Self { serial, change: Some(Change { listing, patches, earlier }) })
+        if !reader.0.is_empty() {
+            for (patch, _) in &mut patches {
+                patch.conditions = reader.list(Condition::read)?;
+            }
+        }
+        Ok(Self { serial, change: Some(Change { listing, patches, earlier }), searches: false })
     }
 }

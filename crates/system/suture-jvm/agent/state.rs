@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 
 use suture_classfile::shown;
 
+use crate::jvm::Weak;
 use crate::request::{Earlier, Patch};
 use crate::system::{self, Lock};
 
@@ -21,6 +22,8 @@ pub static STATE: Lock<State> = Lock::new(State {
     earlier: Earlier::NONE,
     old_frames: Vec::new(),
     made: Vec::new(),
+    held: Vec::new(),
+    leaving: Vec::new(),
     is_redefined: false,
     record: None,
     pipe: None,
@@ -38,11 +41,22 @@ pub struct State {
     pub old_frames: Vec<String>,
     /// What lambdas and objects were made of, among `earlier`.
     pub made: Vec<String>,
+    pub held: Vec<Held>,
+    /// During a switch, the patches whose hosts may get their old files back.
+    pub leaving: Vec<Arc<Patch>>,
     /// Whether another agent has redefined a host since the hosts were read.
     pub is_redefined: bool,
     record: Option<i32>,
     /// Both ends of the pipe for requests, if a start option has loaded the agent.
     pub pipe: Option<[i32; 2]>,
+}
+
+/// A condition that leaves the JVM unprotected.
+pub struct Held {
+    pub patch: Arc<Patch>,
+    pub index: usize,
+    /// It ends with the last of these. Without them, it lasts.
+    pub objects: Option<Vec<Weak>>,
 }
 
 /// What holds from one switch to the next. A loader is known by its hash code.
@@ -97,7 +111,11 @@ impl State {
         let mut text = format!("serial {}\npatches {}\n", self.serial, self.listing);
         text.extend(self.pipe.map(|[_, end]| format!("pipe {end}\n")));
         let earlier = self.earlier.methods.len() + self.earlier.hosts.len();
-        text.extend((earlier > 0).then(|| format!("earlier {earlier}\n")));
+        // An older `suture` ignores the rest of this line, but would refuse a line of another kind.
+        text.extend([format!("earlier {earlier} conditions\n")]);
+        text.extend(self.held.iter().map(|Held { patch, index, objects }| {
+            format!("holds {} {index} {}\n", patch.id, objects.as_ref().map_or(0, Vec::len))
+        }));
         let made = self.made.iter().map(|name| ("made", name));
         let frames = self.old_frames.iter().map(|name| ("frame", name));
         let unpatched = self.round.unpatched.iter().map(|name| ("unpatched", name));

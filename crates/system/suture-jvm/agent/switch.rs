@@ -10,7 +10,7 @@ use crate::events::SWITCHES;
 use crate::jvm::Jvm;
 use crate::request::{Change, Patch};
 use crate::state::{Round, STATE, Switching};
-use crate::system;
+use crate::{conditions, system};
 
 /// Returns how long the JVM took, in microseconds.
 pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Result<u64, String> {
@@ -22,11 +22,17 @@ pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Res
         on.extend(is_on.then(|| patch.clone()));
         kept.push(patch);
     }
+    let were_on = STATE.with(|state| state.round.on.clone());
+    let lacks = |all: &[Arc<Patch>], patch: &Patch| all.iter().all(|other| other.id != patch.id);
+    let entering = || on.iter().filter(|patch| lacks(&were_on, patch));
+    were_on.iter().filter(|patch| lacks(&on, patch)).for_each(|patch| conditions::drain(jvm, patch));
+    entering().try_for_each(|patch| conditions::admit(jvm, patch))?;
+    let both: Vec<_> = were_on.iter().chain(&on).cloned().collect();
     let before = STATE.with(|state| {
+        state.leaving.clone_from(&both);
         state.switching = Some(Switching::default());
         mem::replace(&mut state.round, Round::of(on.clone()))
     });
-    let both: Vec<_> = before.on.iter().chain(&on).cloned().collect();
     let done = turn(jvm, &both);
     let Switching { refusal, has_effect } = STATE.with(|state| state.switching.take()).unwrap_or_default();
     if done.is_ok() {
@@ -35,6 +41,8 @@ pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Res
             // Another thread may publish the record before the frames are counted.
             (state.earlier, state.old_frames) = (earlier, alloc::vec![String::new()]);
         });
+        let held: Vec<_> = entering().flat_map(|patch| conditions::left_behind(jvm, patch)).collect();
+        STATE.with(|state| state.held.extend(held));
     } else if has_effect {
         STATE.with(|state| state.round = Round::of(before.on));
         // Classes that fail here are in the record as unpatched, or have run before.
@@ -42,6 +50,7 @@ pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Res
     } else {
         STATE.with(|state| state.round = before);
     }
+    STATE.with(|state| state.leaving.clear());
     let _ = jvm.listen(STATE.with(|state| !state.round.on.is_empty()));
     done.map_err(|error| {
         refusal.unwrap_or_else(|| format!("unsupported the JVM refuses the classes with {error}"))

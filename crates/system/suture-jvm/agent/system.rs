@@ -20,6 +20,7 @@ const READ: c_long = 0;
 const WRITE: c_long = 1;
 const OPEN: c_long = 2;
 const CLOSE: c_long = 3;
+const NANOSLEEP: c_long = 35;
 const CLOCK_GETTIME: c_long = 228;
 const DUP3: c_long = 292;
 const PIPE2: c_long = 293;
@@ -136,6 +137,13 @@ pub fn micros() -> u64 {
     // SAFETY: it writes seconds and nanoseconds of the monotonic clock.
     unsafe { syscall(CLOCK_GETTIME, 1 as c_long, time.as_mut_ptr()) };
     time[0] * 1_000_000 + time[1] / 1000
+}
+
+/// A signal may end it early.
+pub fn sleep(micros: u64) {
+    let time = [micros / 1_000_000, micros % 1_000_000 * 1000];
+    // SAFETY: it reads seconds and nanoseconds.
+    unsafe { syscall(NANOSLEEP, time.as_ptr(), 0 as c_long) };
 }
 
 /// A lock for short work.

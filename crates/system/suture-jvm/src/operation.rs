@@ -16,6 +16,8 @@ const SWITCH_MAX: Duration = Duration::from_mins(1);
 const COUNT_MAX: Duration = Duration::from_secs(1);
 /// The same for an audit.
 const READ_MAX: Duration = Duration::from_secs(10);
+/// The objects of the requests that were under way during a switch have so long to become unreachable.
+const SETTLING: Duration = Duration::from_millis(300);
 
 /// The state to reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,11 +69,13 @@ pub struct Done {
 }
 
 impl Jvm {
-    /// Its patches, each with its old code. If there were old frames, the agent counts them again.
+    /// Its patches, each with its old code. If there were old frames or objects, the agent counts them again.
     pub fn patches(&self) -> Result<Vec<(Patch, Vec<OldCode>)>, Refusal> {
         let mut record = self.record()?;
         let deadline = Instant::now() + COUNT_MAX;
-        if record.has_frames() && self.ask(&request::count(record.serial), deadline, COUNT_MAX).is_ok() {
+        if (record.has_frames() || record.has_old_objects())
+            && self.ask(&request::count(record.serial), deadline, COUNT_MAX).is_ok()
+        {
             record = self.record()?;
         }
         let patches = &record.listing.patches;
@@ -134,6 +138,7 @@ impl Jvm {
         if listing.patches == record.listing.patches && !listing.patches.iter().any(has_missed) {
             return Ok(done);
         }
+        record.check_conditions(&listing)?;
         let is_new = |id: &str| record.listing.patches.iter().all(|patch| patch.id != id);
         let deltas: Vec<_> = order
             .wanted
@@ -141,8 +146,15 @@ impl Jvm {
             .filter(|own| is_new(own.id))
             .filter_map(|own| Some((own.id, own.delta?)))
             .collect();
-        let answer = self.ask(&request::change(record.serial, &listing, &deltas), deadline, SWITCH_MAX)?;
+        let answer = self.ask(&request::change(record.serial, &listing, &deltas)?, deadline, SWITCH_MAX)?;
         done.micros = Some(micros(&answer)?);
+        if matches!(order.goal, Goal::Apply { dark: false } | Goal::Toggle(true))
+            && let Some(record) = self.record().ok().filter(Record::has_old_objects)
+        {
+            std::thread::sleep(SETTLING);
+            // If that fails, the objects still count.
+            let _ = self.ask(&request::search(record.serial), Instant::now() + READ_MAX, READ_MAX);
+        }
         Ok(done)
     }
 
@@ -250,6 +262,7 @@ impl Jvm {
             hosts: classes.hosts.iter().map(|host| host.name.clone()).collect(),
             bases: delta.meta.on.clone(),
             prints,
+            conditions: classes.conditions.clone(),
         })
     }
 }
@@ -284,7 +297,7 @@ fn check_order(patches: &[Patch]) -> Result<(), Refusal> {
 /// How long a switch took, as the agent answers.
 pub(crate) fn micros(answer: &str) -> Result<u64, Refusal> {
     let (word, rest) = answer.split_once(' ').unwrap_or((answer, ""));
-    let why = rest.escape_debug().to_string();
+    let why = rest.escape_debug().to_string().replace("\\'", "'");
     Err(match word {
         "done" => return Ok(rest.parse().unwrap_or(0)),
         "another-surgeon" => Refusal::another_patcher(),
@@ -294,6 +307,17 @@ pub(crate) fn micros(answer: &str) -> Result<u64, Refusal> {
             why,
             "take out the agent that rewrites the class, or restart the process with the fixed jar",
         ),
+        "busy" => Refusal::new(
+            "busy",
+            why,
+            "try again with less load or a longer --timeout, or restart the process with the fixed jar",
+        ),
+        "foreign-data" => Refusal::new(
+            "foreign-data",
+            why,
+            "restart the process with the fixed jar; for a new field, --value can name a method that computes it",
+        ),
+        "unresolved-symbol" => Refusal::new("unresolved-symbol", why, RESTART),
         "no-resources" => Refusal::new("no-resources", why, "raise its limit of open files, and try again"),
         _ => Refusal::new("unsupported", why, RESTART),
     })

@@ -1,5 +1,6 @@
 //! The record that the agent keeps open in a JVM. It is read without attaching.
 
+mod conditions;
 mod earlier;
 
 use std::collections::BTreeMap;
@@ -7,7 +8,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use suture_classes::copies::Prints;
 use suture_classfile::encoded;
+use suture_delta::jvm::Condition;
 
+use self::conditions::Held;
 pub(crate) use self::earlier::Trace;
 use self::earlier::class_of;
 use crate::process::{Jvm, read, reopen};
@@ -27,6 +30,10 @@ pub(crate) struct Record {
     made: Vec<String>,
     /// Whether the agent looks for the code of earlier patches. That of an older `suture` doesn't.
     knows_earlier: bool,
+    /// The same for the conditions of a patch.
+    checks_conditions: bool,
+    held: Vec<Held>,
+    has_agent: bool,
     /// The descriptor through which an agent from the start takes requests.
     pub(crate) pipe: Option<u32>,
 }
@@ -69,6 +76,9 @@ pub struct Patch {
     /// What shows a copy of its old code.
     #[serde(default)]
     pub prints: Prints,
+    /// Those of its delta.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conditions: Vec<Condition>,
 }
 
 /// Old code that goes on although its patch is on.
@@ -82,6 +92,8 @@ pub enum OldCode {
     Class(String),
     /// A jar has a shaded copy of this class, with the old code.
     Copy(String, String),
+    /// Results of this method from before the patch may be in use, for this reason.
+    Results(String, String),
     /// The stacks could not be read.
     Unknown,
 }
@@ -120,7 +132,7 @@ impl Jvm {
 
 impl Record {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let mut record = Self::default();
+        let mut record = Self { has_agent: true, ..Self::default() };
         // A record that is cut short must not read as one without patches.
         text.strip_suffix('\n')?.lines().nth(1)?.strip_prefix("patches ")?;
         for line in text.lines() {
@@ -133,7 +145,10 @@ impl Record {
                 ("unpatched", name) => record.unpatched.push(name.to_owned()),
                 ("extended", name) => record.extended.push(name.replace('/', ".")),
                 ("made", name) => record.made.push(name.to_owned()),
-                ("earlier", _) => record.knows_earlier = true,
+                ("earlier", rest) => {
+                    (record.knows_earlier, record.checks_conditions) = (true, rest.contains(" conditions"));
+                }
+                ("holds", line) => record.held.push(Held::parse(line)?),
                 _ => return None,
             }
         }
@@ -161,6 +176,7 @@ impl Record {
             [&earlier.methods, &earlier.classes].iter().any(|names| names.contains(&encoded(name)))
         });
         frames
+            .chain(self.old_results(patch))
             .chain(made.map(|name| OldCode::Objects(name.replace('/', "."))))
             .chain((!earlier.is_empty() && !self.knows_earlier).then_some(OldCode::Unknown))
             .chain(

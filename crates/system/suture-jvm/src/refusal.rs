@@ -51,6 +51,6 @@ impl Refusal {
 
     /// Whether an operation tries again until its deadline.
     pub(crate) fn is_waited_for(&self) -> bool {
-        ["starting", "another-surgeon"].contains(&self.code)
+        ["starting", "another-surgeon", "busy"].contains(&self.code)
     }
 }

@@ -1,8 +1,11 @@
 //! Writes a request, which `agent/request.rs` reads.
 
+use suture_classfile::encoded;
 use suture_delta::Delta;
+use suture_delta::jvm::{Condition, Fact};
 
 use crate::record::Listing;
+use crate::refusal::{RESTART, Refusal};
 
 #[derive(Default)]
 struct Writer(Vec<u8>);
@@ -31,8 +34,35 @@ pub(crate) fn count(serial: u32) -> Vec<u8> {
     serial.to_be_bytes().into()
 }
 
+/// The same, with another search of the heap for the objects that old code has made.
+pub(crate) fn search(serial: u32) -> Vec<u8> {
+    [count(serial), vec![1]].concat()
+}
+
+/// The conditions that the agent checks. Those of the delta come first, so they keep their indices.
+fn conditions(delta: &Delta) -> Vec<Condition> {
+    let stated = delta.meta.jvm.iter().flat_map(|classes| classes.conditions.clone());
+    stated.chain(suture_classes::link_conditions(delta)).collect()
+}
+
+fn words(fact: &Fact) -> Vec<String> {
+    let all = |words: &[&str]| words.iter().copied().map(encoded).collect();
+    match fact {
+        Fact::Initialised(class) => all(&["initialised", class]),
+        Fact::Objects(class) => all(&["objects", class]),
+        Fact::Running(class, method) => all(&["running", class, method]),
+        Fact::Proxy(class) => all(&["proxy", class]),
+        Fact::AddedField(..) | Fact::AddedMethod(..) => all(&["other-patches"]),
+        Fact::NamedModule => all(&["named-module"]),
+        Fact::SecurityManager => all(&["security-manager"]),
+        Fact::JavaBefore(version) => all(&["java-before", &version.to_string()]),
+        Fact::LacksClass(class) => all(&["lacks-class", class]),
+        Fact::LacksMember(class, name, descriptor) => all(&["lacks-member", class, name, descriptor]),
+    }
+}
+
 /// The request to have these patches. `deltas` has those that the agent lacks, by their ids.
-pub(crate) fn change(serial: u32, listing: &Listing, deltas: &[(&str, &Delta)]) -> Vec<u8> {
+pub(crate) fn change(serial: u32, listing: &Listing, deltas: &[(&str, &Delta)]) -> Result<Vec<u8>, Refusal> {
     let mut out = Writer(count(serial));
     out.bytes(&serde_json::to_vec(listing).expect("plain data with text keys"));
     out.list(&listing.patches, |out, patch| {
@@ -60,5 +90,20 @@ pub(crate) fn change(serial: u32, listing: &Listing, deltas: &[(&str, &Delta)]) 
         // No name in a class file has a semicolon.
         out.bytes(Vec::from_iter(names).join(";").as_bytes());
     }
-    out.0
+    for patch in &listing.patches {
+        let all = deltas
+            .iter()
+            .find(|(id, _)| *id == patch.id)
+            .map(|(_, delta)| conditions(delta))
+            .unwrap_or_default();
+        if all.iter().map(|condition| condition.facts.len()).fold(all.len(), usize::max) > u16::MAX.into() {
+            return Err(Refusal::new("unsupported", "the patch needs more than 65,535 checks", RESTART));
+        }
+        out.list(&all, |out, Condition { function, why, facts, refuses }| {
+            out.bytes(format!("{function} {why}").as_bytes());
+            out.0.push((*refuses).into());
+            out.list(facts, |out, fact| out.list(&words(fact), |out, word| out.bytes(word.as_bytes())));
+        });
+    }
+    Ok(out.0)
 }

@@ -1,6 +1,7 @@
 //! Redirects each use of an added member, and each use that the code has no rights for where it ends up.
 
 use suture_classfile::access::{FINAL, PRIVATE, PROTECTED, STATIC, visibility};
+use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{
     ALOAD, ANEWARRAY, CHECKCAST, DUP, GETFIELD, GETSTATIC, INSTANCEOF, INVOKEINTERFACE, INVOKESPECIAL,
     INVOKESTATIC, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC, STATIC_HANDLE,
@@ -136,6 +137,16 @@ impl Site<'_> {
             if let Some(Instruction::Member(opcode, lowered)) = lowered {
                 (*kind, *member) = (if opcode == INVOKESTATIC { STATIC_HANDLE } else { *kind }, lowered);
             }
+        }
+        // A static method must take exactly the types that a lambda captures, while a receiver may be of a subtype.
+        if let Instruction::Dynamic(call) = &mut instruction
+            && let [Value::Handle(_, factory), _, Value::Handle(STATIC_HANDLE, body), ..] =
+                &call.bootstrap[..]
+            && factory.owner == "java/lang/invoke/LambdaMetafactory"
+            && let (Some(captured), Some(taken)) =
+                (split(&call.descriptor).0.first(), split(&body.descriptor).0.first())
+        {
+            call.descriptor = call.descriptor.replacen(captured, taken, 1);
         }
         Ok(instruction)
     }

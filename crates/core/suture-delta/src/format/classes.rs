@@ -19,19 +19,22 @@ impl Delta {
     pub(crate) fn check_jvm(&self) -> Result<(), Rule> {
         let meta = &self.meta;
         let are_jars = [meta.old.kind, meta.new.kind].map(|kind| kind == BuildKind::Jar);
-        let is_sound = meta.jvm.as_deref().map_or(are_jars == [false; 2], |Classes { hosts, added }| {
-            let mut symbols = hosts
-                .iter()
-                .flat_map(|host| [host.old, host.new])
-                .chain(added.iter().map(|class| class.content));
-            let mut indices = hosts.iter().flat_map(|host| host.after_load.iter().chain(&host.after_link));
-            are_jars == [true; 2]
-                && !hosts.is_empty()
-                && symbols.all(|symbol| self.content(symbol).is_some())
-                && indices.all(|index| (*index as usize) < added.len())
-                && (meta.go.is_none() && meta.hooks == Hooks::default())
-                && meta.sites.len() + meta.overwrites.len() + meta.exports.len() + self.references.len() == 0
-        });
+        let is_sound =
+            meta.jvm.as_deref().map_or(are_jars == [false; 2], |Classes { hosts, added, .. }| {
+                let mut symbols = hosts
+                    .iter()
+                    .flat_map(|host| [host.old, host.new])
+                    .chain(added.iter().map(|class| class.content));
+                let mut indices =
+                    hosts.iter().flat_map(|host| host.after_load.iter().chain(&host.after_link));
+                are_jars == [true; 2]
+                    && !hosts.is_empty()
+                    && symbols.all(|symbol| self.content(symbol).is_some())
+                    && indices.all(|index| (*index as usize) < added.len())
+                    && (meta.go.is_none() && meta.hooks == Hooks::default())
+                    && meta.sites.len() + meta.overwrites.len() + meta.exports.len() + self.references.len()
+                        == 0
+            });
         if is_sound { Ok(()) } else { Err(Rule::Classes) }
     }
 }

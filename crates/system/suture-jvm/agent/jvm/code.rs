@@ -39,7 +39,7 @@ impl Jvm {
         Ok(found)
     }
 
-    fn copied<T: Copy>(&self, first: *mut T, len: i32) -> Vec<T> {
+    pub(super) fn copied<T: Copy>(&self, first: *mut T, len: i32) -> Vec<T> {
         let copy = slice(first, len).into();
         self.give_back(first.cast());
         copy

@@ -128,7 +128,7 @@ impl Jvm {
     }
 
     /// The result of a call, unless that has thrown or given `null`.
-    fn present(&self, result: Object) -> Result<Object, String> {
+    pub(super) fn present(&self, result: Object) -> Result<Object, String> {
         self.thrown().and_then(|()| if result.is_null() { Err("null".into()) } else { Ok(result) })
     }
 }

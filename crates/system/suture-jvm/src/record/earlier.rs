@@ -19,6 +19,11 @@ pub(crate) struct Trace {
 }
 
 impl Trace {
+    /// Each with its class.
+    pub(super) fn added_methods(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.methods.iter().filter_map(|(name, ..)| name.rsplit_once('.'))
+    }
+
     pub(crate) fn of(patch: &Patch, delta: &Delta) -> Self {
         let methods = suture_classes::added::methods(delta).into_iter();
         Self {

@@ -12,7 +12,6 @@ class Conditional { «|int limit;» Conditional(boolean on) { «|if (on) limit =
 class Overrides extends Thread { «|public void interrupt() {}» }
 class Start { static int limit = Integer.getInteger("limit", «1|2»); }
 class Mutates { static final List<String> ALL = new ArrayList<>(); «|static final String MORE = "more".trim(); static { ALL.add(MORE); }» }
-class Table { static final int[] ALL = make(); private static int[] make() { return new int[«1|2»]; } }
 abstract class Plan { «abstract void run();|void run() {}» }
 «|class Heir extends Plan {}»
 class Parent «|extends Random» {}
@@ -21,6 +20,18 @@ class Maker { Runnable make(«|int more») { return () -> System.out.println("«
 enum Colour { RED«|, BLUE» }
 @java.lang.annotation.Retention(java.lang.annotation.RetentionPolicy.RUNTIME) @interface Role { String value(); }
 class Guarded { @Role("«guest|admin»") void delete() {} «synchronized|» void count() {} }
+class Postponed { static final Set<String> ALL = new TreeSet<>(); «|static final List<String> MORE = Arrays.asList("x"); static { MORE.forEach(ALL::add); }» }
+class Key { String name; public int hashCode() { return plain().hashCode(); } String plain() { return name«|.trim()»; } }
+class Renamed { final Set<String> «bans|banned» = new TreeSet<>(); static int «uses|count»; boolean has(String name) { «uses|count»++; return «bans|banned».contains(name); } }
+class Levels { static final int «|NONE = 0,» ROOT = «0|1», GUEST = «1|2», LIMIT = «9|8»; }
+class Cloned implements Cloneable { «|int uses = 0; final int limit = 5;» int use() { return «0|uses++ + limit»; } }
+class Saved implements java.io.Serializable { «|int uses = 0; transient int depth = 0;» int use() { return «0|uses++ + depth++»; } }
+class Cycle { «|Runnable task = null; String text = null;» void go() { «|if (task == null) task = this::go; if (text == null) text = toString();» } }
+class Sent { Object rule() { return «null|(Runnable & java.io.Serializable) () -> {}»; } }
+«class Plugin { public String toString() { return "found by its name"; } }|»
+@java.lang.annotation.Retention(java.lang.annotation.RetentionPolicy.RUNTIME) @java.lang.annotation.Target(java.lang.annotation.ElementType.TYPE_USE) @interface Valid {}
+// app/Bean
+public class Bean { List<«|@Valid» String> names; List<«Object|String»> values; «public|» int getSecret() { return 1; } «public void debug() {} private void helper() {}|» }
 "#;
 
 #[test]
@@ -40,7 +51,6 @@ fn each_cause_is_named() {
         "vtable-changed app.Overrides.interrupt",
         "init-changed app.Start.<clinit>",
         "init-changed app.Mutates.<clinit>",
-        "init-changed app.Table.make",
         "vtable-changed app.Plan.run",
         "vtable-changed app.Parent",
         "unresolved-reference app.Maker",
@@ -48,8 +58,25 @@ fn each_cause_is_named() {
         "type-layout-changed app.Colour.BLUE",
         "type-layout-changed app.Guarded.delete",
         "vtable-changed app.Guarded.count",
+        "init-changed app.Postponed.<clinit>",
+        "type-layout-changed app.Key.hashCode",
+        "type-layout-changed app.Renamed.bans",
+        "type-layout-changed app.Renamed.uses",
+        "initialiser-changed app.Levels.GUEST",
+        "type-layout-changed app.Cloned.uses",
+        "type-layout-changed app.Saved.uses",
+        "type-layout-changed app.Cycle.task",
+        "unresolved-reference app.Sent.rule",
+        "vtable-changed app.Plugin",
+        "type-layout-changed app.Bean.names",
+        "type-layout-changed app.Bean.values",
+        "vtable-changed app.Bean.getSecret",
+        "vtable-changed app.Bean.debug",
     ] {
         assert!(all.iter().any(|own| own == expected), "{expected}: {all:#?}");
+    }
+    for harmless in ["Levels.LIMIT", "Cloned.limit", "Saved.depth", "Cycle.text", "Bean.helper"] {
+        assert!(!all.iter().any(|refusal| refusal.ends_with(harmless)), "{harmless}: {all:#?}");
     }
     let fewer = refusals(&[
         "--type",

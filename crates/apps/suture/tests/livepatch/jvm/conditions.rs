@@ -1,0 +1,226 @@
+//! The state of a JVM decides whether a patch protects it, leaves it unprotected, or is refused.
+
+use std::process::Command;
+
+use super::{INSTALLED, OLDEST, done, jars, start};
+use crate::support::{LONG, Pair, Target, run};
+
+/// `keep NAME` keeps an object of a class, and `NAME` asks the kept object or else a short-lived one.
+const MAIN: &str = r#"
+// app/Main
+public class Main {
+    static final Map<String, Object> KEPT = new HashMap<>();
+    public static String answer(String line) throws Exception {
+        if (line.equals("forget")) { KEPT.clear(); System.gc(); return line; }
+        String name = line.replace("keep ", "");
+        Object object = KEPT.containsKey(name) ? KEPT.get(name) : Class.forName("app." + name).getDeclaredConstructor().newInstance();
+        if (!name.equals(line)) KEPT.put(name, object);
+        return object.toString();
+    }
+}"#;
+
+const RESULTS: &str = r#"
+// app/Stale
+class Default { int limit = «9|5»; }
+class Table { static final Set<String> ALL = all(); static Set<String> all() { Set<String> all = new TreeSet<>(); fill(all); return all; } static void fill(Set<String> all) { «|all.add("x");» } }
+class Allowed { final List<String> all = new ArrayList<>(); Allowed() { defaults(); } void defaults() { grant("a"); «grant("b");|» } void grant(String name) { all.add(name); } }
+class Cache { final Map<String, String> known = new HashMap<>(); static String judge(String name) { return "«yes|no»"; } public String toString() { return known.computeIfAbsent("a", Cache::judge); } }
+class Admitted { final Set<String> known = new TreeSet<>(); void admit(String name) { if (!known.contains(name)) { vet(name); known.add(name); } } static void vet(String name) { «|if (name.isEmpty()) throw new SecurityException();» } }
+class Lazy { static String rule; static String make() { return "«lax|strict»"; } public String toString() { if (rule == null) rule = make(); return rule; } }
+class Started { final Properties settings = new Properties(); public void start(int port) { «|settings.setProperty("strict", "yes");» } }
+class Options { int depth = «9|5»; }
+class Server { final int depth; Server() { depth = new Options().depth; } }
+class Factory { public static BitSet newFlags() { BitSet flags = new BitSet(); «|flags.set(1);» return flags; } final Object flags = newFlags(); }
+// app/Harmless
+class Request { int limit = «9|5»; }
+class Unused { static final int LIMIT = limit(); static int limit() { return «9|5»; } }
+class Checked { final String name; Checked() { this("a"); } Checked(String name) { «|if (name.isEmpty() && name != "b") throw new IllegalArgumentException("bad " + name);» this.name = name; } }
+class Extended { final String name; «|final int limit;» Extended() { this("a"); } Extended(String name) { «|this(name, 5); } Extended(String name, int limit) { this.limit = limit;» this.name = name; } }
+class Handler { int served; String last; final List<String> log = new ArrayList<>();
+    String handle(String path) { «|if (path.contains("..")) return "denied";» served++; last = path; log.add(path); return "open"; }
+    public String toString() { return handle("..") + log.size(); } }
+"#;
+
+fn already_run(pair: &Pair, target: &Target) -> String {
+    let all = pair.ps(target)["patches"][0]["old_code"].as_array().cloned().unwrap_or_default();
+    assert!(all.iter().all(|code| code["already_run"].is_string()), "{all:?}");
+    all.iter()
+        .map(|code| code["function"].as_str().unwrap().replace("app.", ""))
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
+fn old_results(version: &str, options: &[&str]) {
+    let pair = jars(&format!("{MAIN}{RESULTS}"), 8);
+    let made = pair.try_diff(&["--value=Extended.limit=5"]);
+    assert!(made.json["already_run"].to_string().contains("app.Unused.limit"), "{made:?}");
+    let mut target = start(version, &pair.old, options);
+    for line in ["Request", "keep Checked", "keep Extended", "keep Handler"] {
+        target.ask(line);
+    }
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("Handler"), "denied1");
+    done(&pair, &["toggle", "disable"], &target);
+    for class in ["Default", "Table", "Admitted", "Allowed", "Cache", "Lazy", "Started", "Server"] {
+        target.ask(&format!("keep {class}"));
+    }
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(
+        already_run(&pair, &target),
+        "Admitted.vet Allowed.defaults Cache.judge Default.<init> Lazy.make Options.<init> Started.start Table.fill"
+    );
+    for line in ["forget", "keep Default", "keep Factory"] {
+        target.ask(line);
+    }
+    assert_eq!(already_run(&pair, &target), "Lazy.make Table.fill");
+    done(&pair, &["revert"], &target);
+}
+
+#[test]
+fn a_jvm_is_not_protected_while_results_of_old_code_live() {
+    old_results(INSTALLED, &[]);
+    old_results(OLDEST, &[]);
+}
+
+#[test]
+fn deep_old_results_are_found_in_each_java() {
+    for (version, collector) in [("11", "-XX:+UseG1GC"), ("21", "-XX:+UseParallelGC"), ("25", "-XX:+UseZGC")]
+    {
+        old_results(version, &["-XX:-UseSerialGC", collector]);
+    }
+}
+
+const HAZARDS: &str = r#"
+// app/State
+class Range { final long first = number(-1); static long number(int bits) { return bits «|& 0xffffffffL»; } boolean has(int bits) { return number(bits) == first; } }
+class Late { «|String rule = null;» void open(String text) { «|rule = text;» } int size() { return «0|rule.length()»; } }
+class Mode { «|final boolean isStrict;» Mode() { this("lax"); } Mode(String name) { «|isStrict = name.isEmpty();» } boolean get() { return «false|isStrict»; } }
+class Tries { «|int left = 3;» public String toString() { return "" «|+ left--»; } }
+interface Source { «|boolean isSafe();» }
+class Proxied { final Object source = java.lang.reflect.Proxy.newProxyInstance(Source.class.getClassLoader(), new Class<?>[] {Source.class}, (proxy, method, arguments) -> true); }
+// app/Frames
+import java.util.concurrent.*;
+abstract class Call { final Semaphore turn = new Semaphore(0), inside = new Semaphore(0); FutureTask<String> task;
+    void pause() { inside.release(); turn.acquireUninterruptibly(); }
+    abstract String serve(String text);
+    public String toString() {
+        if (task != null) { turn.release(); try { return task.get(); } catch (Exception e) { return e.toString(); } }
+        FutureTask<String> next = new FutureTask<>(() -> serve("a"));
+        new Thread(task = next).start(); inside.acquireUninterruptibly(); return "paused";
+    } }
+class Shared extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } String read(String text) { return text«.toUpperCase()|»; } }
+class Hidden extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } private String read(String text) { return text«.toUpperCase()|»; } }
+// app/Links
+class Absent {}
+class Guard { «|protected boolean admits(String name) { return name.isEmpty(); }» }
+class Bound extends Guard { void report(Absent absent) {} public String toString() { return "" «|+ Optional.of("a").filter(this::admits).isPresent()»; } }
+class Lambdas { final Supplier<String> rule = Lambdas::rule$lambda$«0|1»; private static String rule$lambda$«0|1»() { return "strict"; }
+    «|private static String rule$lambda$0() { return "lax"; }» public String toString() { return rule.get() «|+ rule$lambda$0()»; } }
+@interface Mark {}
+record Name(@Mark String text) { Name() { this("a"); } public String toString() { return "«old|new»"; } }
+class Caller { int get() { return «0|core.Base.added()»; } }
+class Heir extends core.Base { int version() { return «1|2»; } «|protected int hook() { return 2; }» }
+class Packaged { int get() { return «0|extra.Rule.get()»; } }
+// extra/Rule
+«|public class Rule { public static int get() { return 1; } }»
+// core/Base
+public class Base { «|public static int added() { return 1; } protected int hook() { return 1; }» public int get() { return «0|hook()»; } }
+"#;
+
+/// The package `core` is a jar of its own, and the class `Absent` is in none.
+fn hazards() -> Pair {
+    let pair = jars(&format!("{MAIN}{HAZARDS}"), 17);
+    let script = "mkdir core; for side in old new; do
+        zip -q app.$side.jar 'core/*' --copy --out core/$side.jar; zip -qd app.$side.jar 'core/*' app/Absent.class; done";
+    run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
+    pair
+}
+
+fn choose(pair: &Pair, classes: &str, options: &[&str]) {
+    let options: Vec<_> =
+        classes.split(' ').flat_map(|class| ["--class", class]).chain(options.iter().copied()).collect();
+    let made = pair.try_diff(&options);
+    assert_eq!(made.exit, Some(0), "{made:?}");
+}
+
+fn refused(pair: &Pair, verb: &[&str], target: &Target, code: &str, words: &str) {
+    let ran = pair.operate(verb, target, if code == "busy" { &["--timeout", "1s"] } else { &LONG });
+    assert!(
+        ran.exit != Some(0) && ran.code() == code && ran.json.to_string().contains(words),
+        "{words}: {ran:?}"
+    );
+}
+
+#[test]
+fn a_patch_that_would_misread_or_lose_state_is_refused() {
+    let pair = hazards();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    choose(&pair, "Range Late Mode Tries", &["--value=Mode.isStrict=true"]);
+    for (class, words) in [("Range", "would misread"), ("Late", "app.Late.open"), ("Mode", "stated value")] {
+        target.ask(&format!("keep {class}"));
+        refused(&pair, &["apply"], &target, "foreign-data", words);
+        target.ask("forget");
+    }
+    target.ask("keep Tries");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("Tries"), "3");
+    choose(&pair, "Tries", &[]);
+    refused(&pair, &["apply", "--replace"], &target, "foreign-data", "app.Tries.left");
+    assert_eq!(target.ask("Tries"), "2");
+    choose(&pair, "Tries", &["--ignore-symbol=app.Tries.left"]);
+    done(&pair, &["apply", "--replace"], &target);
+}
+
+#[test]
+fn a_call_that_is_under_way_keeps_a_step_that_moves_to_the_caller() {
+    let pair = hazards();
+    choose(&pair, "Shared Hidden", &[]);
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    done(&pair, &["apply", "--dark"], &target);
+    assert_eq!(["keep Shared", "keep Hidden"].map(|line| target.ask(line)), ["paused"; 2]);
+    refused(&pair, &["apply"], &target, "busy", "app.Shared.serve");
+    assert_eq!(target.ask("Shared"), "A");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(target.ask("Hidden"), "A");
+    assert_eq!(already_run(&pair, &target), "");
+}
+
+#[test]
+fn new_code_links_and_is_reverted_unless_a_proxy_or_a_security_manager_is_in_the_way() {
+    let pair = hazards();
+    choose(&pair, "Bound Lambdas Name Source", &[]);
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    let all = |target: &mut Target| ["keep Bound", "keep Lambdas", "keep Name"].map(|line| target.ask(line));
+    let before = all(&mut target);
+    done(&pair, &["apply"], &target);
+    assert_eq!(all(&mut target), ["false", "strictlax", "new"]);
+    target.ask("Proxied");
+    assert_eq!(already_run(&pair, &target), "Source.isSafe");
+    done(&pair, &["revert"], &target);
+    assert_eq!(all(&mut target), before);
+    refused(&pair, &["apply"], &target, "unresolved-symbol", "proxy");
+    let guarded = start(INSTALLED, &pair.old, &["-Djava.security.manager"]);
+    refused(&pair, &["apply"], &guarded, "unresolved-symbol", "security manager");
+}
+
+#[test]
+fn new_code_is_checked_against_the_jars_and_modules_of_the_process() {
+    let mut pair = hazards();
+    let here = pair.directory().to_owned();
+    let mut java = Command::new("java");
+    java.args("-Xint -p app.old.jar --add-modules app.old -cp .:core/old.jar Shell".split(' '))
+        .current_dir(&here);
+    let mut target = Target::start(java);
+    assert_eq!(target.ask("idle"), "idle");
+    std::fs::copy(here.join("core/new.jar"), here.join("beside.jar")).unwrap();
+    for (class, words) in [("Caller", "core.Base.added"), ("Packaged", "new package")] {
+        choose(&pair, class, &[]);
+        refused(&pair, &["apply"], &target, "unresolved-symbol", words);
+    }
+    std::fs::copy(here.join("core/old.jar"), here.join("beside.jar")).unwrap();
+    choose(&pair, "Heir", &[]);
+    done(&pair, &["apply"], &target);
+    (pair.old, pair.new) = (here.join("core/old.jar"), here.join("core/new.jar"));
+    pair.diff();
+    refused(&pair, &["apply"], &target, "order", "app.Heir.hook");
+}

@@ -1,0 +1,200 @@
+//! Finds the circumstances in which new code would fail at its first use.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use suture_classfile::access::{FINAL, PRIVATE, STATIC};
+use suture_classfile::{Class, ClassFile, Instruction, Method, Value, shown};
+use suture_delta::Delta;
+use suture_delta::RefusalCode::{TypeLayoutChanged, UnresolvedReference};
+use suture_delta::jvm::{Condition, Fact};
+
+use crate::findings::Findings;
+use crate::jar::Jar;
+use crate::names::{self, CONSTRUCTOR, SUFFIX_START, package};
+use crate::versions::Versions;
+
+/// The version of class files, less this, is the version of Java.
+const VERSION_OFFSET: u16 = 44;
+
+pub(crate) fn check(jars: [&Jar<&[u8]>; 2], versions: &Versions<'_>, findings: &mut Findings<'_>) {
+    for (old, new) in versions.changed_pairs() {
+        for method in
+            new.methods.iter().filter(|method| old.method(&method.name, &method.descriptor) != Some(method))
+        {
+            let symbol = names::member(&new.name, &method.name);
+            if makes_unreadable_lambda(versions, new, method) {
+                let message = "it makes a new serializable lambda, which could not be deserialized";
+                findings.refuse_or_accept(UnresolvedReference, new, &symbol, message);
+            }
+            if method.access & (STATIC | PRIVATE) == 0
+                && method.name != CONSTRUCTOR
+                && old.method(&method.name, &method.descriptor).is_none()
+            {
+                virtual_method(versions, new, method, findings);
+            }
+        }
+    }
+    descriptors(jars, versions, findings);
+}
+
+fn virtual_method(versions: &Versions<'_>, class: &Class, method: &Method, findings: &mut Findings<'_>) {
+    let symbol = names::member(&class.name, &method.name);
+    // The proxy of a class passes a call on to its target, whose calls of its own methods need no proxy.
+    let is_called_from_outside = || {
+        let others = versions.changed_classes().filter(|other| other.name != class.name);
+        others
+            .flat_map(names::uses_in)
+            .any(|(_, used)| used.name == method.name && used.descriptor == method.descriptor)
+    };
+    if (class.file.access | method.access) & FINAL == 0 && (class.is_interface() || is_called_from_outside())
+    {
+        findings.refuse_if(
+            vec![Fact::Proxy(shown(&class.name))],
+            &symbol,
+            "is new, and a proxy of its type does not pass it on",
+        );
+    }
+    for above in versions.supertypes(&versions.new, &class.name) {
+        if !versions.new.contains_key(&above) && !above.starts_with("java/") {
+            let why =
+                "overrides a method that the patch of another jar adds, and that patch would not call it";
+            findings.refuse_if(vec![Fact::AddedMethod(shown(&above), shown(&method.name))], &symbol, why);
+        }
+    }
+}
+
+/// A serialized lambda names its body and the class that has made it, and neither may have moved to a companion.
+fn makes_unreadable_lambda(versions: &Versions<'_>, class: &Class, method: &Method) -> bool {
+    const READER: &str = "$deserializeLambda$";
+    let is_added = |method: &Method| versions.is_added(&class.name, &method.name, &method.descriptor);
+    let instructions = method.code.iter().flat_map(|code| &code.instructions);
+    instructions.filter(|_| method.name != READER).any(|instruction| {
+        let Instruction::Dynamic(call) = instruction else { return false };
+        matches!(&call.bootstrap[..], [Value::Handle(_, factory), _, Value::Handle(_, body), _, Value::Int(flags), ..]
+            if factory.name == "altMetafactory" && flags & 1 != 0
+                && (is_added(method)
+                    || versions.is_added(&body.owner, &body.name, &body.descriptor)
+                    || class.methods.iter().any(|reader| reader.name == READER && is_added(reader))))
+    })
+}
+
+/// A running module keeps its packages and directives, and a package keeps its annotations.
+fn descriptors(jars: [&Jar<&[u8]>; 2], versions: &Versions<'_>, findings: &mut Findings<'_>) {
+    let packages: BTreeSet<_> = versions.old.keys().map(|name| package(name)).collect();
+    for name in versions.new.keys().map(|name| package(name)).filter(|name| !packages.contains(name)) {
+        let why = "is a new package, which the running module can't get";
+        findings.refuse_if(vec![Fact::NamedModule], &names::class(name.trim_end_matches('/')), why);
+    }
+    let paths: BTreeSet<_> =
+        jars.iter().flat_map(|jar| jar.names()).filter(|path| path.ends_with("-info.class")).collect();
+    for path in paths.into_iter().filter(|path| jars[0].summary(path) != jars[1].summary(path)) {
+        let files = jars.map(|jar| ClassFile::read(&jar.read(path).ok()?).ok());
+        if path.ends_with("module-info.class") {
+            let [old, new] = files.map(|file| file.map(|file| file.module_directives()));
+            if old != new {
+                findings.refuse_if(
+                    vec![Fact::NamedModule],
+                    "module-info",
+                    "has changed, and the running module keeps the old one",
+                );
+            }
+        } else if findings.options.only.is_empty() && packages.contains(package(path)) {
+            let [old, new] = files.map(|file| {
+                let all = file
+                    .and_then(|file| Class::of(file).ok())
+                    .into_iter()
+                    .flat_map(|class| class.annotations);
+                all.filter(|text| crate::shapes::matters(text)).collect::<Vec<_>>()
+            });
+            if old != new {
+                findings.refuse_or_leave(
+                    TypeLayoutChanged,
+                    None,
+                    path,
+                    "its annotations have changed, and reflection won't see that",
+                );
+            }
+        }
+    }
+}
+
+/// The conditions that follow from the classes of a delta. The comparison has only seen the jars and the JDK of its own machine.
+pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
+    let Some(classes) = &delta.meta.jvm else { return Vec::new() };
+    let read = |symbol| Class::read(delta.content(symbol)?).ok();
+    let old: Vec<_> = classes.hosts.iter().filter_map(|host| read(host.old)).collect();
+    let new =
+        classes.hosts.iter().map(|host| host.new).chain(classes.added.iter().map(|class| class.content));
+    let new: BTreeMap<_, _> = new.filter_map(read).map(|class| (class.name.clone(), class)).collect();
+    let known: BTreeSet<_> = old.iter().flat_map(names::uses_in).map(|(_, used)| used).collect();
+    // The process may lack an optional library that the old code has used too.
+    let packages: BTreeSet<_> =
+        old.iter().flat_map(types).map(package).filter(|name| !name.starts_with("java/")).collect();
+    let known_types: BTreeSet<_> = old.iter().flat_map(types).collect();
+    let mut all = BTreeMap::new();
+    for class in new.values() {
+        let function = names::class(class.name.split(SUFFIX_START).next().unwrap_or_default());
+        let mut refuse = |fact: Fact, why: String| {
+            all.entry(fact.clone()).or_insert_with(|| Condition {
+                function: function.clone(),
+                why,
+                facts: vec![fact],
+                refuses: true,
+            });
+        };
+        if class.name[package(&class.name).len()..].starts_with(SUFFIX_START) {
+            continue;
+        }
+        if class.name.ends_with("$Bridges") {
+            refuse(
+                Fact::SecurityManager,
+                "links its new code by reflection, which a security manager may forbid".to_owned(),
+            );
+        }
+        let java = class.file.version.0.saturating_sub(VERSION_OFFSET);
+        refuse(Fact::JavaBefore(java), format!("is compiled for Java {java}, and the JVM is older"));
+        for name in types(class).filter(|name| {
+            !(new.contains_key(*name) || known_types.contains(name) || packages.contains(package(name)))
+        }) {
+            refuse(
+                Fact::LacksClass(shown(name)),
+                format!("uses {}, which the process doesn't have", names::class(name)),
+            );
+        }
+        for (_, used) in names::uses_in(class).filter(|(_, used)| !known.contains(used)) {
+            // Calls of method handles have the types of their arguments.
+            let is_settled = used.owner.starts_with('[')
+                || used.owner.starts_with("java/lang/invoke/")
+                || new.get(&used.owner).is_some_and(|owner| {
+                    owner.access_of(&used.name, &used.descriptor).is_some()
+                        || old.iter().all(|host| host.name != owner.name)
+                });
+            if !is_settled {
+                let why = format!(
+                    "uses {}, which the process doesn't have",
+                    names::member(&used.owner, &used.name)
+                );
+                refuse(
+                    Fact::LacksMember(shown(&used.owner), shown(&used.name), shown(&used.descriptor)),
+                    why,
+                );
+            }
+        }
+    }
+    all.into_values().collect()
+}
+
+/// The classes that the JVM loads for the code of a class.
+fn types(class: &Class) -> impl Iterator<Item = &str> {
+    let codes = || class.methods.iter().flat_map(|method| &method.code);
+    let named = codes().flat_map(|code| &code.instructions).filter_map(|instruction| match instruction {
+        Instruction::Type(_, name) | Instruction::Load(Value::Class(name)) => Some(name),
+        _ => None,
+    });
+    let caught = codes().flat_map(|code| &code.handlers).flat_map(|handler| &handler.class);
+    let all = named
+        .chain(caught)
+        .chain(class.supertypes())
+        .chain(names::uses_in(class).map(|(_, used)| &used.owner));
+    all.map(String::as_str).filter(|name| !name.starts_with('['))
+}

@@ -1,0 +1,166 @@
+//! Finds methods that a fix changes together, so that a call which is under way must not run half of each version.
+//!
+//! A private callee gets a fresh name, which keeps old frames on its old code. Otherwise the switch waits for the callers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use suture_classfile::access::{PRIVATE, SYNCHRONIZED, SYNTHETIC};
+use suture_classfile::opcode::{INVOKEVIRTUAL, MONITORENTER, PUTFIELD, PUTSTATIC};
+use suture_classfile::{Class, Instruction, Method, Value, shown};
+use suture_delta::jvm::Fact;
+
+use crate::findings::Findings;
+use crate::names;
+use crate::numbered::{is_numbered, is_numbered_class};
+use crate::renaming::Renaming;
+use crate::state::is_logging;
+use crate::versions::{Classes, changed_pairs, lineage};
+
+/// How many calls may lie between the two methods.
+const DEPTH: usize = 3;
+/// Marks a step that so much code has that it counts only between a caller and its direct callee.
+const COMMON: &str = "common";
+
+type Declared<'c> = (&'c Class, &'c Method);
+/// How much more often the new version of a method takes each step.
+type Steps<'c> = BTreeMap<(&'c str, &'c str), i32>;
+
+pub(crate) fn separate(
+    old: &Classes,
+    new: &Classes,
+    renaming: &mut Renaming<'_>,
+    findings: &mut Findings<'_>,
+) {
+    let mut changed = Vec::new();
+    for (before, after) in changed_pairs(old, new) {
+        for method in before.methods.iter().filter(|method| method.name != names::INITIALISER) {
+            if let Some(fixed) =
+                after.method(&method.name, &method.descriptor).filter(|fixed| *fixed != method)
+            {
+                let mut steps = Steps::new();
+                count([old, new], method, -1, &mut steps);
+                count([new, old], fixed, 1, &mut steps);
+                steps.retain(|_, count| *count != 0);
+                changed.push(((before, method), steps));
+            }
+        }
+    }
+    let is_half_of_pair = |steps: &Steps<'_>| {
+        let has =
+            |words: &[&str]| steps.keys().any(|(_, name)| words.iter().any(|word| name.starts_with(word)));
+        has(&["lock", "tryLock", "acquire", "tryAcquire"]) != has(&["unlock", "release"])
+            || has(&["readLock", "writeLock"])
+    };
+    let halves: Vec<_> =
+        changed.iter().filter(|(_, steps)| is_half_of_pair(steps)).map(|(method, _)| *method).collect();
+    let mut pairs = Vec::new();
+    let signs: BTreeSet<_> =
+        changed.iter().flat_map(|(_, steps)| steps).map(|(step, count)| (*step, count.signum())).collect();
+    for (_, steps) in &mut changed {
+        steps.retain(|step, count| signs.contains(&(*step, -count.signum())));
+    }
+    changed.retain(|(_, steps)| !steps.is_empty());
+    for (caller, outer) in &changed {
+        let callees = changed.iter().filter(|(callee, inner)| {
+            let moved = outer.iter().filter(|(step, count)| {
+                inner.get(*step).is_some_and(|other| other.signum() != count.signum())
+            });
+            let depth = moved.map(|(step, _)| if step.0 == COMMON { 1 } else { DEPTH }).max();
+            depth.is_some_and(|depth| calls(old, caller.1, *callee, depth))
+        });
+        pairs.extend(callees.map(|(callee, _)| (*caller, *callee)));
+    }
+    for class in old.values().filter(|_| halves.len() > 1) {
+        for method in &class.methods {
+            let called: Vec<_> = halves.iter().filter(|half| calls(old, method, **half, 1)).collect();
+            pairs.extend(called.iter().filter(|_| called.len() > 1).map(|half| ((&**class, method), **half)));
+        }
+    }
+    for ((class, outer), callee @ (owner, inner)) in pairs {
+        if can_be_renamed(new, callee) && calls(old, outer, callee, 1) {
+            renaming.member([&owner.name, &inner.name, &inner.descriptor], None);
+        } else {
+            let why = format!(
+                "is running, and its old code must not call the new {}",
+                names::member(&owner.name, &inner.name)
+            );
+            let facts = vec![Fact::Running(shown(&class.name), shown(&outer.name))];
+            findings.refuse_if(facts, &names::member(&class.name, &outer.name), &why);
+        }
+    }
+}
+
+/// The steps of a helper that only one jar has count for its caller.
+fn count<'c>([side, other]: [&'c Classes; 2], method: &'c Method, sign: i32, steps: &mut Steps<'c>) {
+    const LOCK: (&str, &str) = ("", "synchronized");
+    let (mut pending, mut seen) = (vec![method], BTreeSet::new());
+    while let Some(method) = pending.pop() {
+        *steps.entry(LOCK).or_default() += sign * i32::from(method.access & SYNCHRONIZED != 0);
+        for instruction in method.code.iter().flat_map(|code| &code.instructions) {
+            let step = match instruction {
+                Instruction::Plain(MONITORENTER) => LOCK,
+                Instruction::Load(Value::Text(text)) => ("text", text.as_str()),
+                Instruction::Jump(155..=164, _) => (COMMON, "compare"),
+                Instruction::Member(PUTFIELD | PUTSTATIC | INVOKEVIRTUAL.., used)
+                    if used.owner != "java/lang/StringBuilder" && !is_logging(used) =>
+                {
+                    let find =
+                        |classes: &'c Classes| classes.get(&used.owner)?.method(&used.name, &used.descriptor);
+                    pending.extend(find(side).filter(|_| find(other).is_none() && seen.insert(used)));
+                    let is_common =
+                        used.name == names::CONSTRUCTOR || names::package(&used.owner) == "java/lang/";
+                    if is_common {
+                        (COMMON, if used.name == names::CONSTRUCTOR { &*used.owner } else { &*used.name })
+                    } else {
+                        (&*used.descriptor, &*used.name)
+                    }
+                }
+                _ => continue,
+            };
+            *steps.entry(step).or_default() += sign;
+        }
+    }
+}
+
+fn calls(classes: &Classes, from: &Method, (class, method): Declared<'_>, depth: usize) -> bool {
+    let extends = |one: &str, other: &str| {
+        lineage(one, &|name| classes.get(name).cloned()).iter().any(|above| above.0 == other)
+    };
+    let (mut level, mut seen) = (vec![from], BTreeSet::new());
+    (0..depth).any(|_| {
+        let used = level.iter().flat_map(|method| &method.code).flat_map(names::uses);
+        let used: Vec<_> =
+            used.map(|(_, used)| used).filter(|used| depth == 1 || seen.insert(*used)).collect();
+        level = used
+            .iter()
+            .filter(|_| depth > 1)
+            .filter_map(|used| classes.get(&used.owner)?.method(&used.name, &used.descriptor))
+            .collect();
+        used.iter().any(|used| {
+            used.name == method.name
+                && used.descriptor == method.descriptor
+                && (extends(&class.name, &used.owner) || extends(&used.owner, &class.name))
+        })
+    })
+}
+
+/// Live method references and reflection would keep calling the old name.
+fn can_be_renamed(new: &Classes, (class, method): Declared<'_>) -> bool {
+    let nest = new.values().filter(|other| names::outermost(&other.name) == names::outermost(&class.name));
+    let mut instructions = nest
+        .flat_map(|class| &class.methods)
+        .flat_map(|method| &method.code)
+        .flat_map(|code| &code.instructions);
+    let fixed = new.get(&class.name).and_then(|class| class.access_of(&method.name, &method.descriptor));
+    method.access & fixed.unwrap_or(0) & (PRIVATE | SYNTHETIC) == PRIVATE
+        && method.annotations.is_empty()
+        && !(method.name.starts_with('<') || is_numbered(method) || is_numbered_class(&class.name))
+        && !instructions.any(|instruction| match instruction {
+            Instruction::Dynamic(call) => call
+                .bootstrap
+                .iter()
+                .any(|value| matches!(value, Value::Handle(_, used) if used.name == method.name)),
+            Instruction::Load(Value::Text(text)) => *text == method.name,
+            _ => false,
+        })
+}

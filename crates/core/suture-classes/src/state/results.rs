@@ -1,0 +1,415 @@
+//! Finds changed code whose results outlive its call: in objects, static fields and caches.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use suture_classfile::access::{PRIVATE, PUBLIC, STATIC};
+use suture_classfile::descriptor::split;
+use suture_classfile::opcode::{ALOAD, GETFIELD, GETSTATIC, IRETURN, NEW, PUTFIELD, PUTSTATIC, RETURN};
+use suture_classfile::{Instruction, Method, shown};
+use suture_delta::RefusalCode::TypeLayoutChanged;
+use suture_delta::jvm::Fact;
+
+use super::effects::{Analysis, Cause, Change, Effects, Location, Root, Trace};
+use super::flow::Flow;
+use super::idioms;
+use super::program::{Id, Program, Side, id, key};
+use crate::findings::Findings;
+use crate::initialiser::decision;
+use crate::names::{self, CONSTRUCTOR, INITIALISER};
+
+/// How many calls above a changed method its effects are followed.
+const CALLER_DEPTH: usize = 6;
+/// The same for a check that a cache may skip.
+const CHECK_DEPTH: usize = 4;
+/// The same for the rules that rest on the name or the form of a caller.
+const NEAR: usize = 2;
+/// Among more callers than this at one depth, only those that may store a result themselves are followed.
+const CALLERS_MAX: usize = 24;
+/// The most instructions of a getter or a setter.
+const ACCESSOR_LEN: usize = 5;
+
+/// A result of changed code that stays in use.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Stored<'p> {
+    cause: Id<'p>,
+    holder: Fact,
+    constructed: Option<&'p str>,
+    /// How many calls lie between the cause and the store.
+    depth: usize,
+    /// The method that stores it.
+    by: Id<'p>,
+    field: Option<Id<'p>>,
+}
+
+#[derive(Default)]
+struct Search<'p> {
+    stored: BTreeSet<Stored<'p>>,
+    /// For each field, the methods that combine or compare it in another way than before.
+    readers: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
+}
+
+pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>) {
+    let (program, mut search) = (analysis.program, Search::default());
+    let mut pending = changed_methods(program);
+    let callers_max = CALLERS_MAX.max(pending.len());
+    for depth in 0..=CALLER_DEPTH {
+        let mut all: Vec<_> =
+            pending.iter().map(|&method| (method, search.visit(&analysis, method, depth))).collect();
+        let actions: Vec<_> =
+            all.iter().filter_map(|(method, effects)| privileged_action(program, *method, effects)).collect();
+        all.extend(actions);
+        // The callers of methods that only check their input in another way, and those of the others.
+        let mut next = [BTreeSet::new(), BTreeSet::new()];
+        for (method, effects) in all {
+            if effects.changes_result
+                && depth <= NEAR
+                && program.method(Side::Old, method).is_some_and(idioms::places_elements)
+            {
+                let (class, symbol) = (&program.versions.new[method[0]], names::member(method[0], method[1]));
+                let message = "its result changes, so live sets and maps would no longer find their elements";
+                findings.refuse_or_accept(TypeLayoutChanged, class, &symbol, message);
+            }
+            let changes_values = effects.changes_result || !effects.writes.is_empty();
+            if (changes_values || effects.changes_check && depth < CHECK_DEPTH)
+                && analysis
+                    .changed
+                    .entry(key(method[0], method[1]))
+                    .or_default()
+                    .insert(method, effects.clone())
+                    != Some(effects)
+            {
+                next[usize::from(changes_values)].extend(callers(program, method));
+            }
+        }
+        for callers in next.iter_mut().filter(|callers| callers.len() > callers_max) {
+            callers.retain(|caller| may_store(program, *caller));
+        }
+        pending = &next[0] | &next[1];
+    }
+    for Stored { cause, holder, constructed, depth, by, field } in search.stored {
+        if field.is_some_and(|[class, name, _]| decision(findings.options, class, name).is_some()) {
+            continue;
+        }
+        let (symbol, mut facts) =
+            (names::member(cause[0], cause[1]), vec![Fact::Initialised(shown(cause[0])), holder]);
+        facts.extend(
+            constructed
+                .filter(|class| ![cause[0], by[0]].contains(class))
+                .map(|class| Fact::Initialised(shown(class))),
+        );
+        let state = match (field, &facts[1]) {
+            (Some([class, name, _]), _) => names::member(class, name),
+            (None, Fact::Objects(class)) => format!("objects of {}", class.replace('/', ".")),
+            (None, _) => "shared state".to_owned(),
+        };
+        let through = if by[..2] == cause[..2] {
+            String::new()
+        } else {
+            format!(" through {}", names::member(by[0], by[1]))
+        };
+        let mut readers = field.and_then(|field| search.readers.get(&field)).into_iter().flatten();
+        match readers.find(|reader| depth <= NEAR && **reader != by && **reader != cause) {
+            Some([class, name, _]) => {
+                let why = format!(
+                    "has set {state}{through}, and the new {} would misread the old value",
+                    names::member(class, name)
+                );
+                findings.refuse_if(facts, &symbol, &why);
+            }
+            None => findings.expose_if(facts, &symbol, &format!("sets up {state}{through}")),
+        }
+    }
+}
+
+/// The JDK runs a `PrivilegedAction` for the method that makes it, so its effects count as those of its constructor.
+fn privileged_action<'p>(
+    program: &Program<'p>,
+    method: Id<'p>,
+    effects: &Effects<'p>,
+) -> Option<(Id<'p>, Effects<'p>)> {
+    let class = program.versions.new.get(method[0]).filter(|_| method[1] == "run")?;
+    class.interfaces.iter().find(|name| name.starts_with("java/security/Privileged"))?;
+    let mut effects = effects.clone();
+    effects.writes.extend(effects.changes_result.then_some((Root::Parameter(0), None)));
+    Some((id(class, class.methods.iter().find(|method| method.name == CONSTRUCTOR)?), effects))
+}
+
+/// The callers that the old jar has too, also through an added method.
+fn callers<'p>(program: &Program<'p>, method: Id<'p>) -> Vec<Id<'p>> {
+    let users = program.users(method).into_iter();
+    let users =
+        users.flat_map(|user| if program.is_kept(user.0) { vec![user] } else { program.users(user.0) });
+    users.map(|(user, _)| user).filter(|user| program.is_kept(*user)).collect()
+}
+
+fn may_store(program: &Program<'_>, caller: Id<'_>) -> bool {
+    program.method(Side::New, caller).is_some_and(|method| {
+        let mut uses = method.code.iter().flat_map(names::uses);
+        method.name.starts_with('<')
+            || idioms::is_setup(method)
+            || idioms::is_factory(method)
+            || idioms::fills_cache(method)
+            || idioms::places_elements(method)
+            || uses.any(|(opcode, used)| {
+                [PUTFIELD, PUTSTATIC].contains(&opcode)
+                    || ["put", "putIfAbsent", "computeIfAbsent"].contains(&&*used.name)
+            })
+    })
+}
+
+/// The methods with other code, and the overrides that only one jar has.
+fn changed_methods<'p>(program: &Program<'p>) -> BTreeSet<Id<'p>> {
+    let mut all = BTreeSet::new();
+    for (old, new) in program.versions.changed_pairs() {
+        for (class, other, side) in [(old, new, Side::New), (new, old, Side::Old)] {
+            let differs = |method: &&'p Method| match other.method(&method.name, &method.descriptor) {
+                Some(partner) => partner.code != method.code && method.name != INITIALISER,
+                None => !method.name.starts_with('<') && program.resolve(side, id(class, method)).is_some(),
+            };
+            all.extend(class.methods.iter().filter(differs).map(|method| id(class, method)));
+        }
+    }
+    all
+}
+
+/// How each instruction of `flow` differs from the other version of its method.
+fn changes(flow: &Flow<'_>, other: Option<&Flow<'_>>) -> Vec<Change> {
+    let known: BTreeSet<_> = other.map(Flow::digests).into_iter().flatten().copied().collect();
+    let change = |digests: (u64, u64)| match known.range((digests.0, 0)..=(digests.0, u64::MAX)).next() {
+        None => Change::Operands,
+        Some(_) if known.contains(&digests) => Change::None,
+        Some(_) => Change::Condition,
+    };
+    flow.digests().iter().copied().map(change).collect()
+}
+
+impl<'p> Search<'p> {
+    fn visit(&mut self, analysis: &Analysis<'_, 'p>, by: Id<'p>, depth: usize) -> Effects<'p> {
+        let program = analysis.program;
+        let [old, new] = [Side::Old, Side::New].map(|side| program.method(side, by));
+        let Some(method) = new.or(old) else { return Effects::default() };
+        let is_changed = old.map(|old| &old.code) != new.map(|new| &new.code) && by[1] != INITIALISER;
+        let is_setup = by[1].starts_with('<') || depth <= NEAR && is_setup(program, by, method);
+        let overload = is_changed.then(|| program.extended_overload(by)).flatten();
+        let flow_of = |side| {
+            program.flow(side, overload.filter(|_| side == Side::New).or_else(|| program.resolve(side, by))?)
+        };
+        let (mut effects, mut lasting, mut products) = (Effects::default(), BTreeSet::new(), BTreeSet::new());
+        let (mut settings, mut returns_product) = (Vec::new(), true);
+        // The locations that get the result of a callee as it is, and those that get something else.
+        let (mut cached, mut derived) = (BTreeSet::new(), BTreeSet::new());
+        for (side, other) in
+            [(Side::Old, Side::New), (Side::New, Side::Old)].into_iter().skip((!is_changed).into())
+        {
+            let Some(flow) = flow_of(side) else { continue };
+            let changes = if is_changed {
+                changes(&flow, flow_of(other).as_deref())
+            } else {
+                vec![Change::None; flow.instructions.len()]
+            };
+            let trace = analysis.trace(side, &flow, changes, 0);
+            let writes = || trace.writes.iter().copied();
+            for (place, location) in writes().filter(|(place, at)| is_setup || trace.fills_cache(*place, *at))
+            {
+                lasting.insert(location);
+                if is_setup || is_changed || !trace.passes_result_on(place) {
+                    derived.insert(location);
+                } else {
+                    cached.insert(location);
+                }
+            }
+
+            returns_product &= returns(&flow)
+                .all(|place| trace.changes[place] == Change::None || trace.passes_result_on(place));
+            for location in trace.bypassing_caches() {
+                lasting.insert(location);
+                derived.extend((!cached.contains(&location)).then_some(location));
+            }
+            if depth < NEAR {
+                let set = writes().filter(|(place, at)| is_setting(program, &trace, by, *place, *at));
+                // A store that only one jar has counts if each call makes it, with the same value.
+                let is_fixed = |place| {
+                    flow.is_constant(place)
+                        && flow.branches.iter().all(|(_, places)| !places.contains(&place))
+                };
+                lasting.extend(set.clone().filter(|write| is_fixed(write.0)).map(|write| write.1));
+                settings.push(set.map(|write| write.1).collect::<BTreeSet<_>>());
+                products.extend(products_of(&trace, by[0], method));
+            }
+            if !is_setup && depth <= NEAR && (side == Side::Old || !is_changed) {
+                self.note_readers(program, &trace, by);
+            }
+            effects.changes_result |= trace.effects.changes_result;
+            effects.changes_check |= trace.effects.changes_check;
+            effects.writes.extend(trace.effects.writes);
+            effects.causes.extend(trace.effects.causes);
+        }
+        let product = class_of(split(by[2]).1).filter(|class| program.versions.old.contains_key(*class));
+        effects.causes.extend(is_changed.then_some(Cause { method: by, constructed: None, product }));
+        lasting.extend(settings.into_iter().reduce(|old, new| &old & &new).into_iter().flatten());
+        lasting
+            .extend((effects.changes_result && idioms::fills_cache(method)).then_some((Root::Static, None)));
+        let mut holders: Vec<_> =
+            products.into_iter().map(|class| (Fact::Objects(shown(&class)), None)).collect();
+        holders.extend(holders_of(program, (by, method), lasting, depth));
+        for (holder, field) in holders {
+            for &Cause { method: cause, constructed, product } in &effects.causes {
+                // A static cache has no old result unless an object of the result's class lives.
+                let is_static_cache =
+                    cached.contains(&(Root::Static, field)) && !derived.contains(&(Root::Static, field));
+                let holder = product
+                    .filter(|_| is_static_cache)
+                    .map_or_else(|| holder.clone(), |class| Fact::Objects(shown(class)));
+                self.stored.insert(Stored { cause, holder, constructed, depth, by, field });
+            }
+        }
+        let constructed = (by[1] == CONSTRUCTOR).then_some(by[0]);
+        let passed = effects.causes.iter().map(|cause| Cause {
+            method: cause.method,
+            constructed: cause.constructed.or(constructed),
+            product: cause
+                .product
+                .filter(|_| cause.method == by || returns_product && effects.changes_result),
+        });
+        effects.causes = passed.collect();
+        effects
+    }
+
+    fn note_readers(&mut self, program: &Program<'p>, trace: &Trace<'_, 'p>, reader: Id<'p>) {
+        let flow = trace.flow;
+        for (place, operands) in flow.operands.iter().enumerate() {
+            let is_read = trace.changes[place] == Change::Operands
+                && !flow.throws[place]
+                && trace.writes.iter().all(|write| write.0 != place);
+            // An argument that is only passed on beside a changed one is not interpreted here.
+            let interpreted = match &flow.instructions[place] {
+                Instruction::Member(_, method) if !method.owner.starts_with("java/") => 1,
+                _ => operands.len(),
+            };
+            for node in
+                operands.iter().take(interpreted).filter(|_| is_read).flat_map(|sources| sources.iter())
+            {
+                if let Some(Instruction::Member(GETFIELD | GETSTATIC, field)) = flow.instructions.get(*node)
+                    && let Some(field) = program.declaration(Side::New, field)
+                {
+                    self.readers.entry(field).or_default().insert(reader);
+                }
+            }
+        }
+    }
+}
+
+/// The facts that show each location in a JVM, with its field.
+fn holders_of<'p>(
+    program: &Program<'p>,
+    (by, method): (Id<'p>, &Method),
+    lasting: BTreeSet<Location<'p>>,
+    depth: usize,
+) -> Vec<(Fact, Option<Id<'p>>)> {
+    let mut holders = Vec::new();
+    for (root, field) in lasting {
+        let holder = match (root, field) {
+            (Root::Parameter(0), _) if method.access & STATIC == 0 => Fact::Objects(shown(by[0])),
+            // A constructor consumes its input, such as a buffer.
+            (Root::Parameter(_), _) if by[1] == CONSTRUCTOR => continue,
+            (Root::Parameter(_), Some([class, ..])) => Fact::Objects(shown(class)),
+            _ => Fact::Initialised(shown(by[0])),
+        };
+        holders.push((holder, field));
+        let copies = field.filter(|_| depth == 0 && by[1] == CONSTRUCTOR).map(|field| copies(program, field));
+        holders.extend(copies.into_iter().flatten().map(|class| (Fact::Objects(shown(class)), field)));
+    }
+    holders
+}
+
+/// A method without input or result that only other jars call can do little but prepare something.
+fn is_setup(program: &Program<'_>, id: Id<'_>, method: &Method) -> bool {
+    idioms::is_setup(method)
+        || method.descriptor == "()V"
+            && method.access & PRIVATE == 0
+            && !idioms::is_routine(method)
+            && program.users(id).is_empty()
+}
+
+/// Whether a write stores another value for other methods to read. The working state of a parser has many writers, and a counter reads itself.
+fn is_setting(
+    program: &Program<'_>,
+    trace: &Trace<'_, '_>,
+    by: Id<'_>,
+    place: usize,
+    (_, field): Location<'_>,
+) -> bool {
+    let Some(field) = field.filter(|_| trace.changes[place] == Change::Operands) else { return false };
+    let users = program.users(field);
+    let is_working_state = |(user, opcode): &(Id<'_>, u8)| match *opcode {
+        GETFIELD | GETSTATIC => *user == by,
+        _ => *user != by && !user[1].starts_with('<') && !is_accessor(program, *user),
+    };
+    match &trace.flow.instructions[place] {
+        Instruction::Member(PUTFIELD | PUTSTATIC, _) => !users.iter().any(is_working_state),
+        Instruction::Member(_, method) if idioms::adds_to_collection(method) => {
+            users.iter().any(|(user, _)| *user != by && !user[1].starts_with('<'))
+                && !users.iter().any(|user| user.0 != by && is_working_state(user))
+        }
+        _ => false,
+    }
+}
+
+fn is_accessor(program: &Program<'_>, method: Id<'_>) -> bool {
+    let code = program.method(Side::New, method).and_then(|method| method.code.as_ref());
+    code.is_some_and(|code| code.instructions.len() <= ACCESSOR_LEN)
+}
+
+/// The classes of the objects that a factory now builds in another way. Callers in other jars may keep them.
+fn products_of(trace: &Trace<'_, '_>, owner: &str, method: &Method) -> Vec<String> {
+    let (flow, (parameters, result)) = (trace.flow, split(&method.descriptor));
+    let uses_this = flow.instructions.iter().any(|step| matches!(step, Instruction::Local(ALOAD, 0)));
+    let has_input = !parameters.is_empty() || method.access & STATIC == 0 && uses_this;
+    let makes_lambda = flow
+        .instructions
+        .iter()
+        .any(|step| matches!(step, Instruction::Dynamic(call) if split(&call.descriptor).1 == result));
+    let is_factory = idioms::is_factory(method)
+        || method.access & STATIC != 0 && class_of(result) == Some(owner)
+        || !has_input
+        || makes_lambda
+        || result.starts_with("Ljava/util/function/");
+    let Some(declared) = class_of(result).filter(|_| is_factory && method.access & PUBLIC != 0) else {
+        return Vec::new();
+    };
+    let returned = returns(flow)
+        .filter(|place| trace.changes[*place] == Change::Operands)
+        .flat_map(|place| flow.operand(place, 0));
+    let classes = returned.filter_map(|node| match flow.instructions.get(node)? {
+        Instruction::Type(NEW, class) => Some(class.as_str()),
+        Instruction::Member(..) | Instruction::Dynamic(_) => Some(declared),
+        _ => None,
+    });
+    classes
+        .filter(|class| names::package(class) != "java/lang/" || class.ends_with("/Runnable"))
+        .map(str::to_owned)
+        .collect()
+}
+
+fn returns(flow: &Flow<'_>) -> impl Iterator<Item = usize> {
+    (0..flow.instructions.len())
+        .filter(|place| matches!(flow.instructions[*place], Instruction::Plain(IRETURN..RETURN)))
+}
+
+fn class_of(descriptor: &str) -> Option<&str> {
+    descriptor.strip_prefix('L')?.strip_suffix(';')
+}
+
+/// The classes whose objects copy a field of a builder or of a configuration when they are made.
+fn copies<'p>(program: &Program<'p>, field: Id<'p>) -> Vec<&'p str> {
+    let mut readers = program.users(field);
+    readers.retain(|(_, opcode)| *opcode == GETFIELD);
+    let getters = readers.iter().filter(|(reader, _)| is_accessor(program, *reader));
+    let indirect: Vec<_> = getters.flat_map(|(getter, _)| program.users(*getter)).collect();
+    let product = |([class, name, descriptor], _): (Id<'p>, u8)| match name {
+        CONSTRUCTOR => Some(class),
+        "build" | "create" => class_of(split(descriptor).1),
+        _ => None,
+    };
+    readers.into_iter().chain(indirect).filter_map(product).filter(|class| *class != field[0]).collect()
+}

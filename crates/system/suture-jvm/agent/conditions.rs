@@ -1,0 +1,135 @@
+//! Checks the conditions of a patch: before a switch those that refuse it, and afterwards those that leave the JVM unprotected.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use crate::facts::{Facts, is_proxy};
+use crate::jvm::{Jvm, Object};
+use crate::request::{Condition, Fact, Patch};
+use crate::state::{Held, STATE};
+use crate::system;
+
+/// A method counts as idle after so many looks without a frame. A call could still begin between the last look and the switch.
+const IDLE_LOOKS: u32 = 5;
+const LOOK_INTERVAL_MICROS: u64 = 10_000;
+/// A revert waits for so many rounds of looks, and then goes ahead.
+const REVERT_ROUNDS: u32 = 20;
+
+/// Refuses a patch that would harm the JVM.
+pub fn admit(jvm: &Jvm, patch: &Patch) -> Result<(), String> {
+    idle(jvm, patch)?;
+    match first(jvm, patch, &|condition| condition.refuses && !condition.is_about_frames())? {
+        Some(condition) if condition.is_about_state() => Err(format!("foreign-data {}", condition.text)),
+        Some(condition) => Err(format!("unresolved-symbol {}", condition.text)),
+        None => idle(jvm, patch),
+    }
+}
+
+/// Gives the calls that are under way time to end before a patch is switched off.
+pub fn drain(jvm: &Jvm, patch: &Patch) {
+    let _ = (0..REVERT_ROUNDS).any(|_| idle(jvm, patch).is_ok());
+}
+
+fn idle(jvm: &Jvm, patch: &Patch) -> Result<(), String> {
+    for _ in (0..IDLE_LOOKS).filter(|_| patch.conditions.iter().any(Condition::is_about_frames)) {
+        system::sleep(LOOK_INTERVAL_MICROS);
+        if let Some(condition) = first(jvm, patch, &Condition::is_about_frames)? {
+            return Err(format!("busy {}", condition.text));
+        }
+    }
+    Ok(())
+}
+
+fn first<'p>(
+    jvm: &Jvm,
+    patch: &'p Patch,
+    is_chosen: &dyn Fn(&Condition) -> bool,
+) -> Result<Option<&'p Condition>, String> {
+    let jvm = &jvm.scope();
+    let facts =
+        Facts::of(jvm, patch).map_err(|why| format!("unsupported its classes can't be listed: {why}"))?;
+    Ok(facts
+        .holding(&|_, condition| is_chosen(condition))
+        .first()
+        .and_then(|(index, _)| patch.conditions.get(*index)))
+}
+
+/// The state that old code has left, just after a patch was switched on. It may have arisen since [`admit`].
+pub fn left_behind(jvm: &Jvm, patch: &Arc<Patch>) -> Vec<Held> {
+    let jvm = &jvm.scope();
+    let asked = patch.conditions.iter().enumerate().filter(|(_, condition)| condition.is_about_state());
+    let mut holding: Vec<_> = asked.map(|(index, _)| (index, None)).collect();
+    if !holding.is_empty()
+        && let Ok(facts) = Facts::of(jvm, patch)
+    {
+        holding = facts.holding(&|_, condition| condition.is_about_state());
+    }
+    let held = holding.into_iter().map(|(index, objects)| {
+        let objects = objects.and_then(|all| all.into_iter().map(|object| jvm.weak(object)).collect());
+        Held { patch: patch.clone(), index, objects }
+    });
+    held.collect()
+}
+
+/// Forgets the conditions whose patch is off or whose objects are gone. Without `searches`, only the collector shows that.
+pub fn review(jvm: &Jvm, searches: bool) {
+    // Meanwhile the record shows them as lasting.
+    let (on, mut all): (_, Vec<_>) = STATE.with(|state| {
+        let taken = state.held.iter_mut().map(|held| Held {
+            patch: held.patch.clone(),
+            index: held.index,
+            objects: held.objects.take(),
+        });
+        (state.round.on.clone(), taken.collect())
+    });
+    let (len, mut reachable) = (all.len(), searches.then(BTreeSet::new));
+    for patch in on.iter().filter(|_| searches) {
+        let jvm = &jvm.scope();
+        let is_held = |index, _: &Condition| {
+            all.iter().any(|held| held.patch.id == patch.id && held.index == index && held.objects.is_some())
+        };
+        for (_, objects) in
+            Facts::of(jvm, patch).map_or(alloc::vec![(0, None)], |facts| facts.holding(&is_held))
+        {
+            reachable = reachable.zip(objects).map(|(mut hashes, objects)| {
+                hashes.extend(objects.into_iter().map(|object| jvm.hash(object)));
+                hashes
+            });
+        }
+    }
+    all.retain_mut(|held| {
+        let (jvm, is_on) = (jvm.scope(), on.iter().any(|patch| patch.id == held.patch.id));
+        let Some(objects) = &mut held.objects else { return is_on };
+        let is_reachable =
+            |object| is_on && reachable.as_ref().is_none_or(|hashes| hashes.contains(&jvm.hash(object)));
+        objects
+            .extract_if(.., |weak| !jvm.referent(weak).is_some_and(is_reachable))
+            .for_each(|weak| jvm.release(weak));
+        !objects.is_empty()
+    });
+    STATE.with(|state| drop(state.held.splice(..len.min(state.held.len()), all)));
+}
+
+/// A proxy class that is made after the switch ends the protection.
+pub fn linked(jvm: &Jvm, class: Object, name: &str) {
+    if !is_proxy(name) {
+        return;
+    }
+    let supertypes: Vec<_> =
+        jvm.lineage(class).into_iter().flatten().flat_map(|class| jvm.name(class)).collect();
+    STATE.with(|state| {
+        for patch in state.round.on.clone() {
+            for (index, condition) in patch.conditions.iter().enumerate() {
+                if matches!(&condition.facts[..], [Fact::Proxy(name)] if supertypes.contains(name))
+                    && !state.held.iter().any(|held| held.patch.id == patch.id && held.index == index)
+                {
+                    state.held.push(Held { patch: patch.clone(), index, objects: None });
+                    state.publish();
+                }
+            }
+        }
+    });
+}

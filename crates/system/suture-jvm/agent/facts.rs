@@ -1,0 +1,164 @@
+//! Establishes the facts that the conditions of a patch ask about. A fact that can't be established counts as true.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cell::OnceCell;
+
+use crate::jvm::{Jvm, Object};
+use crate::request::{Condition, Fact, Patch};
+
+/// A view of the JVM for one patch. Each part is read when it is first needed.
+pub struct Facts<'f> {
+    jvm: &'f Jvm,
+    patch: &'f Patch,
+    classes: BTreeMap<String, Vec<Object>>,
+    loaders: OnceCell<Vec<Object>>,
+    /// The class and the name of each method with a frame.
+    running: OnceCell<Option<BTreeSet<(String, String)>>>,
+}
+
+/// The index of a condition that holds, and the objects that it depends on, if they are known.
+pub type Holding = (usize, Option<Vec<Object>>);
+
+/// By the names that the JDK, CGLIB, Byte Buddy, Hibernate, Weld, Quarkus and Javassist give.
+pub fn is_proxy(class: &str) -> bool {
+    let is_of_jdk = class.rsplit('/').next().is_some_and(|name| name.starts_with("$Proxy"));
+    is_of_jdk
+        || ["CGLIB$$", "$ByteBuddy$", "$HibernateProxy", "_$$_", "_ClientProxy"]
+            .iter()
+            .any(|part| class.contains(part))
+}
+
+impl<'f> Facts<'f> {
+    pub fn of(jvm: &'f Jvm, patch: &'f Patch) -> Result<Self, String> {
+        let mut classes = BTreeMap::<_, Vec<_>>::new();
+        for (class, name) in jvm.loaded(&|name| !name.is_empty())? {
+            classes.entry(name).or_default().push(class);
+        }
+        Ok(Self { jvm, patch, classes, loaders: OnceCell::new(), running: OnceCell::new() })
+    }
+
+    /// The chosen conditions that hold. The heap is searched once at most, and only if all other facts leave a condition open.
+    pub fn holding(&self, is_chosen: &dyn Fn(usize, &Condition) -> bool) -> Vec<Holding> {
+        let all = self.patch.conditions.iter().enumerate();
+        let open: Vec<_> = all
+            .filter(|(index, condition)| {
+                is_chosen(*index, condition) && condition.facts.iter().all(|fact| self.may_hold(fact))
+            })
+            .collect();
+        let wanted: BTreeSet<_> = open.iter().filter_map(|(_, condition)| condition.objects()).collect();
+        let classes: Vec<_> = wanted.into_iter().flat_map(|class| self.instantiable(class)).collect();
+        let found: Option<Vec<_>> = self
+            .jvm
+            .reachable(&classes)
+            .ok()
+            .map(|all| all.into_iter().map(|object| (object, self.jvm.class_of(object))).collect());
+        let with_objects = open.into_iter().map(|(index, condition)| {
+            let objects = condition.objects().zip(found.as_ref()).map(|(name, found)| {
+                found
+                    .iter()
+                    .filter(|(_, class)| self.extends(*class, name))
+                    .map(|(object, _)| *object)
+                    .collect()
+            });
+            (index, objects)
+        });
+        with_objects.filter(|(_, objects)| !objects.as_ref().is_some_and(Vec::is_empty)).collect()
+    }
+
+    fn may_hold(&self, fact: &Fact) -> bool {
+        let jvm = self.jvm;
+        match fact {
+            Fact::Initialised(name) => self.named(name).any(|class| self.has_begun(name, class)),
+            Fact::Objects(name) => {
+                self.classes.contains_key(name) && self.instantiable(name).next().is_some()
+            }
+            Fact::Running(class, method) => {
+                self.classes.contains_key(class) && self.is_running(class, method)
+            }
+            Fact::Proxy(name) => {
+                self.classes.contains_key(name) && self.subtypes(name).any(|(name, _)| is_proxy(name))
+            }
+            Fact::NamedModule => self.loaders().any(|loader| {
+                self.patch
+                    .hosts
+                    .iter()
+                    .find_map(|host| jvm.load(loader, &host.name).ok())
+                    .is_some_and(|class| jvm.is_in_named_module(class))
+            }),
+            Fact::SecurityManager => jvm.has_security_manager(),
+            Fact::JavaBefore(version) => jvm.java_version() < *version,
+            Fact::LacksClass(name) => self.loaders().any(|loader| {
+                jvm.load(loader, name).is_err_and(|why| why.starts_with("java.lang.ClassNotFoundException"))
+            }),
+            // A class that can't be linked fails with the fixed jar too.
+            Fact::LacksMember(class, name, descriptor) => self.loaders().any(|loader| {
+                jvm.load(loader, class).and_then(|class| jvm.has_member(class, name, descriptor)) == Ok(false)
+            }),
+            Fact::OfOtherPatches => false,
+            Fact::Unknown => true,
+        }
+    }
+
+    fn named(&self, name: &str) -> impl Iterator<Item = Object> {
+        self.classes.get(name).into_iter().flatten().copied()
+    }
+
+    fn extends(&self, class: Object, name: &str) -> bool {
+        self.named(name).any(|supertype| self.jvm.extends(class, supertype))
+    }
+
+    fn subtypes(&self, supertype: &str) -> impl Iterator<Item = (&String, Object)> {
+        let all =
+            self.classes.iter().flat_map(|(name, classes)| classes.iter().map(move |class| (name, *class)));
+        all.filter(move |(_, class)| self.extends(*class, supertype))
+    }
+
+    fn instantiable(&self, supertype: &str) -> impl Iterator<Item = Object> {
+        self.subtypes(supertype).filter(|(name, class)| self.has_begun(name, *class)).map(|(_, class)| class)
+    }
+
+    /// An initialiser may end between the first two questions.
+    fn has_begun(&self, name: &str, class: Object) -> bool {
+        let jvm = self.jvm;
+        jvm.is_initialised(class)
+            || jvm.is_linked(class) && (self.is_running(name, "<clinit>") || jvm.is_initialised(class))
+    }
+
+    fn is_running(&self, class: &str, method: &str) -> bool {
+        let read = || {
+            let methods = self.jvm.frames().ok()?.into_keys();
+            methods.map(|method| self.jvm.method(method).ok().map(|(class, name, _)| (class, name))).collect()
+        };
+        self.running.get_or_init(read).as_ref().is_none_or(|all| all.contains(&(class.into(), method.into())))
+    }
+
+    /// The loaders of the hosts. If none is loaded yet, the loaders that have the file of one.
+    fn loaders(&self) -> impl Iterator<Item = Object> {
+        let (jvm, hosts) = (self.jvm, &self.patch.hosts);
+        let distinct = |loaders: &mut dyn Iterator<Item = Object>| {
+            let by_hash: BTreeMap<_, _> =
+                loaders.filter(|loader| !loader.is_null()).map(|loader| (jvm.hash(loader), loader)).collect();
+            Vec::from_iter(by_hash.into_values())
+        };
+        let find = || {
+            let mut loaders = distinct(
+                &mut hosts.iter().flat_map(|host| self.named(&host.name)).map(|class| jvm.loader(class)),
+            );
+            if let ([], Some(host)) = (&loaders[..], hosts.first()) {
+                loaders = distinct(
+                    &mut self
+                        .classes
+                        .values()
+                        .flatten()
+                        .map(|class| jvm.loader(*class))
+                        .chain(jvm.system_loader()),
+                );
+                loaders.retain(|loader| jvm.has_file(*loader, &host.name));
+            }
+            loaders
+        };
+        self.loaders.get_or_init(find).iter().copied()
+    }
+}
