@@ -2,6 +2,7 @@
 
 pub(crate) mod flags;
 pub(crate) mod modules;
+mod port;
 pub(crate) mod recipe;
 mod requirements;
 pub(crate) mod versions;

@@ -8,12 +8,15 @@ use std::str::FromStr;
 use suture_fleet_api::software::Component;
 
 use super::modules::{STANDARD, fetch, is_path};
+use super::port;
 use super::recipe::Recipe;
 use crate::error::{BuildError, GoError};
 use crate::patch;
 
 /// From this version of the language on, each round of a loop has its own variables.
 const OWN_LOOP_VARIABLES: u32 = 22;
+/// From this version on, a constraint sets the language of a file.
+const FILE_LANGUAGES: u32 = 21;
 const SOURCES: [&str; 7] = ["go", "s", "S", "c", "cc", "cpp", "h"];
 
 /// The changes between two versions of a module, or of a crate.
@@ -87,14 +90,14 @@ impl Recipe<'_> {
             let from =
                 from.as_deref().or(own).ok_or_else(|| GoError::NoVersion { module: module.clone() })?;
             let [old, new] = [fetch(module, from)?, fetch(module, to)?];
-            let is_newer = module != STANDARD
-                && has_own_loop_variables(&new)
-                && !has_own_loop_variables(
-                    &fetch(module, own.unwrap_or(from)).unwrap_or_else(|_| old.clone()),
-                );
-            if is_newer && minor(self.info.toolchain()) < OWN_LOOP_VARIABLES {
-                return Err(GoError::OtherLanguage { module: module.clone() }.into());
-            }
+            let linked = fetch(module, own.unwrap_or(from)).unwrap_or_else(|_| old.clone());
+            let raised = self.raised_language(module, &linked, &new)?;
+            // The files that stay the same get another meaning too.
+            let changes_loops = raised >= Some(OWN_LOOP_VARIABLES)
+                && language(&old).max(language(&linked)) < OWN_LOOP_VARIABLES;
+            let table = fs::read_to_string(linked.join("internal/godebugs/table.go"))
+                .ok()
+                .filter(|_| module == STANDARD);
             let is_vendored = |file: &Path| {
                 let has =
                     |tree: &Path| file.parent().is_some_and(|package| has_go_files(&tree.join(package)));
@@ -105,16 +108,23 @@ impl Recipe<'_> {
             for file in &built_from(&old) | &built_from(&new) {
                 let is_chosen = only.is_empty() || only.iter().any(|own| file.starts_with(own));
                 let mut sides = [&old, &new].map(|tree| tree.join(&file));
-                if is_chosen && is_vendored(&file) && fs::read(&sides[0]).ok() != fs::read(&sides[1]).ok() {
-                    if is_newer
-                        && is_go(&file)
-                        && let Ok(text) = fs::read_to_string(&sides[1])
-                    {
-                        fs::write(&marked, in_newer_language(&text)).map_err(failed())?;
-                        marked.path().clone_into(&mut sides[1]);
+                if !is_chosen || !is_vendored(&file) {
+                    continue;
+                }
+                if fs::read(&sides[0]).ok() == fs::read(&sides[1]).ok() {
+                    sides = [linked.join(&file), linked.join(&file)];
+                    let has_loop = || fs::read_to_string(&sides[0]).is_ok_and(|text| text.contains("for "));
+                    if !(changes_loops && is_go(&file) && has_loop()) {
+                        continue;
                     }
+                }
+                if let Some(text) = ported(&sides[1], raised, table.as_deref()) {
+                    fs::write(&marked, text).map_err(failed())?;
+                    marked.path().clone_into(&mut sides[1]);
+                }
+                if fs::read(&sides[0]).ok() != fs::read(&sides[1]).ok() {
                     fix.extend(patch::between(&place.join(&file).to_string_lossy(), &sides)?);
-                    unused.retain(|own| !file.starts_with(own));
+                    unused.retain(|path| !file.starts_with(path));
                 }
             }
         }
@@ -122,6 +132,18 @@ impl Recipe<'_> {
             Some(path) => Err(GoError::Unchanged { what: format!("`{}`", path.display()) }.into()),
             None if fix.is_empty() => Err(GoError::Unchanged { what: "the code".to_owned() }.into()),
             None => Ok(ModuleFix { diff: fix, ..resolved }),
+        }
+    }
+
+    /// The version of the language that the files of a new release need, if the linked release has an older one.
+    fn raised_language(&self, module: &str, linked: &Path, new: &Path) -> Result<Option<u32>, GoError> {
+        let (before, after, toolchain) = (language(linked), language(new), minor(self.info.toolchain()));
+        if module == STANDARD {
+            Ok(None)
+        } else if before.max(toolchain) < OWN_LOOP_VARIABLES && after >= OWN_LOOP_VARIABLES {
+            Err(GoError::OtherLanguage { module: module.to_owned() })
+        } else {
+            Ok(Some(after.min(toolchain)).filter(|minor| *minor > before && *minor >= FILE_LANGUAGES))
         }
     }
 
@@ -150,20 +172,18 @@ impl Recipe<'_> {
     }
 }
 
-fn has_own_loop_variables(module: &Path) -> bool {
+fn language(module: &Path) -> u32 {
     let text = fs::read_to_string(module.join("go.mod")).unwrap_or_default();
-    text.lines().find_map(|line| line.strip_prefix("go ")).map_or(0, minor) >= OWN_LOOP_VARIABLES
+    text.lines().find_map(|line| line.strip_prefix("go ")).map_or(0, minor)
 }
 
-/// The module keeps the version of the language that the program has. A constraint raises it for one file.
-fn in_newer_language(text: &str) -> String {
-    let mut head = text.lines().take_while(|line| !line.starts_with("package "));
-    match head.find_map(|line| Some((line, line.strip_prefix("//go:build ")?))) {
-        Some((line, known)) => {
-            text.replacen(line, &format!("//go:build ({known}) && go1.{OWN_LOOP_VARIABLES}"), 1)
-        }
-        None => format!("//go:build go1.{OWN_LOOP_VARIABLES}\n\n{text}"),
-    }
+/// A file of Go in another language, or for a standard library with this `table` of settings.
+fn ported(file: &Path, language: Option<u32>, table: Option<&str>) -> Option<String> {
+    let text = fs::read_to_string(file).ok().filter(|_| is_go(file))?;
+    let Some(table) = table else { return Some(port::in_language(&text, language?)) };
+    let package = go_files(file.parent()?).filter_map(|other| fs::read_to_string(other).ok());
+    let settings: Vec<_> = package.flat_map(|other| port::unknown_settings(&other, table)).collect();
+    Some(port::with_unlisted(text, &settings))
 }
 
 fn is_go(file: &Path) -> bool {
