@@ -3,7 +3,7 @@
 //! `P` is a place: a `Target` in a delta, and an address in the record of a patch
 //! image. Plain addresses are link-time addresses of the old build.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -52,9 +52,21 @@ pub struct GoModule<P> {
     /// How its hooks get a goroutine, if it has any.
     #[serde(default = "Option::default", skip_serializing_if = "Option::is_none")]
     pub runner: Option<Runner<P>>,
+    /// The changed packages, if the program can load plugins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plugins: Option<Plugins>,
     /// The layout of each type and variable that the new build adds, which later patches must keep. Only a delta has it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub added: BTreeMap<String, String>,
+}
+
+/// How to find the plugins that have their own copies of changed code.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plugins {
+    /// The offset of `pkghashes` in `moduledata`.
+    pub hashes: u64,
+    /// The paths of the changed packages.
+    pub packages: BTreeSet<String>,
 }
 
 /// Old code in a base patch.
@@ -106,7 +118,7 @@ pub mod runner {
     pub const FAILED: u8 = 3;
 }
 
-/// A function that keeps an object on its stack, whose address the code on the other side of a switch may keep.
+/// A function, or a part of one, whose frames must not call the code on the other side of a switch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Awaited<P> {
     /// Its name.
@@ -115,7 +127,7 @@ pub struct Awaited<P> {
     pub start: P,
     /// The length of that.
     pub len: u64,
-    /// Whether it is old code, which has to end before the patch goes on. New code has to end before it goes off.
+    /// Whether it has to end before the patch goes on. Otherwise it has to end before the patch goes off.
     pub is_old: bool,
 }
 
@@ -386,6 +398,7 @@ impl<P: Copy> GoModule<P> {
             awaited: self.awaited.iter().map(awaited).collect::<Result<_, _>>()?,
             base_code: self.base_code.iter().map(base_code).collect::<Result<_, _>>()?,
             runner: self.runner.map(runner).transpose()?,
+            plugins: self.plugins.clone(),
             added: BTreeMap::new(),
         })
     }

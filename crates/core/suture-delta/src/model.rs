@@ -113,7 +113,9 @@ impl Delta {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
-        if !self.meta.report.already_run.is_empty() {
+        if !self.meta.report.already_run.is_empty()
+            || self.meta.go.as_ref().is_some_and(|go| go.plugins.is_some())
+        {
             SCHEMA_OLD_STATE
         } else if self.meta.go.as_ref().is_some_and(|go| go.runtime.scheduler.is_some()) {
             SCHEMA_SCHEDULER

@@ -11,8 +11,10 @@ use suture_delta::Delta;
 use suture_delta::go::BaseCode;
 use suture_delta::model::{Hooks, SymbolKind, Target};
 use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_delta::report::AlreadyRun;
 use suture_diff::{DataAction, Earlier, Options};
 
+use crate::analysis::{Analysis, Root};
 use crate::changes::escapes::Uses;
 use crate::changes::{Changes, InBase};
 use crate::descriptor::Descriptor;
@@ -202,6 +204,7 @@ impl<'s> Stack<'s> {
             .iter()
             .map(|(id, index)| (self.full.symbols[*index as usize].name.as_str(), *id))
             .collect();
+        let analysis = Analysis::new(new);
         let (values, closures) = self.addresses_taken(changes.pairs.old);
         for (place, piece) in self
             .pieces()
@@ -225,10 +228,16 @@ impl<'s> Stack<'s> {
             if let Some((id, after)) =
                 successor.and_then(|id| Some((id, Piece::of(self.full, self.placed[id])?)))
             {
+                let is_once = matches!(analysis.runs(*id).only_once(), Some(Root::Once(_)));
+                if is_once && changes.already_run.iter().all(|known| known.function != name) {
+                    let why = "runs only once, under a sync.Once of a base patch".to_owned();
+                    changes.already_run.push(AlreadyRun { function: name.to_owned(), why });
+                }
                 let (was, is) = (uses(&piece), uses(&after));
                 is_awaited = was.keeps_more_than(&is);
-                changes.awaited[1]
-                    .extend((is.keeps_more_than(&was) && !changes.awaited[1].contains(id)).then_some(id));
+                if is.keeps_more_than(&was) {
+                    changes.awaited[1].entry(*id).or_default().parts.clear();
+                }
             }
             let closure_size = closures.get(&place).copied().unwrap_or(0);
             let code = BaseCode { name: name.to_owned(), start: (), len: piece.symbol.size, closure_size };

@@ -1,22 +1,30 @@
 //! What has changed between two builds, and why that can't go live if it can't.
 
+mod constants;
+mod edits;
 pub(crate) mod escapes;
 mod foreign;
+mod mixed;
+mod new_state;
 mod old_code;
+mod old_state;
 mod pairs;
+mod reflection;
 mod start;
 mod types;
 mod variables;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use suture_delta::go::{BaseCode, OldCode};
 use suture_delta::refusal::{Refusal, RefusalCode};
-use suture_delta::report::DataChange;
+use suture_delta::report::{AlreadyRun, DataChange};
 use suture_diff::Options;
 
 use crate::link_map::Id;
 use crate::program::{Program, refusal};
+use edits::Edits;
+use mixed::Wait;
 pub(crate) use pairs::Pairs;
 pub(crate) use start::NewError;
 pub(crate) use types::Revived;
@@ -36,7 +44,8 @@ pub(crate) struct Changes<'p, 'd> {
     pub(crate) base: Base,
     pub(crate) old_code: Vec<(Id, OldCode)>,
     /// The functions of the old and of the new build that have to end before a switch to the other.
-    pub(crate) awaited: [Vec<Id>; 2],
+    pub(crate) awaited: [BTreeMap<Id, Wait>; 2],
+    pub(crate) already_run: Vec<AlreadyRun>,
     pub(crate) data: Vec<DataChange>,
     pub(crate) notes: Vec<String>,
     pub(crate) refusals: Vec<Refusal>,
@@ -85,17 +94,24 @@ impl<'p, 'd> Changes<'p, 'd> {
                 "check that the new build has the fixed source, and that the program links the fixed code";
             refusals.push(refusal("", RefusalCode::NoDifference, "the two builds do the same", help));
         }
-        let awaited = escapes::find(&pairs, old_code.functions.iter().map(|(id, _)| *id));
-        let note = |(program, id, switch): (&Program<'_, '_>, &Id, &str)| {
-            format!(
-                "{} has an object on its stack that the other build has on the heap: the patch goes {switch} only while no \
-                 goroutine is in it, and that pause grows with the number of goroutines",
-                program.symbol(*id).name
-            )
-        };
-        let sides =
-            awaited[0].iter().map(|id| (old, id, "on")).chain(awaited[1].iter().map(|id| (new, id, "off")));
-        let notes = [types.notes, start.notes, old_code.notes, sides.map(note).collect()].concat();
+        let (mut awaited, mut already_run) = Default::default();
+        if refusals.is_empty() {
+            let edits = Edits::find(&pairs, &old_code.functions, start.hooks);
+            let mixed = mixed::find(&edits);
+            refusals = [new_state::compare(&edits, options), mixed.refusals].concat();
+            awaited = mixed.awaited;
+            already_run = old_state::find(&edits, &old_code.functions, &variables.overwritten);
+        }
+        let waits = [(old, "on"), (new, "off")].into_iter().zip(&awaited).flat_map(|((program, switch), all)| {
+            all.iter().map(move |(id, Wait { why, .. })| {
+                format!(
+                    "{} {why}: the patch goes {switch} only while no goroutine is there, and that pause grows with the \
+                     number of goroutines",
+                    program.symbol(*id).name
+                )
+            })
+        });
+        let notes = [types.notes, start.notes, old_code.notes, waits.collect()].concat();
         Self {
             pairs,
             replaced,
@@ -107,6 +123,7 @@ impl<'p, 'd> Changes<'p, 'd> {
             old_code: old_code.functions,
             data: variables.changes,
             awaited,
+            already_run,
             notes,
             refusals,
         }

@@ -67,6 +67,7 @@ pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options) ->
     (report.verdict, report.reasons) = classify(&report);
     if let Some(delta) = &mut delta {
         delta.meta.report = report.clone();
+        delta.meta.schema = delta.lowest_schema();
     }
     Comparison { report, delta }
 }

@@ -1,6 +1,6 @@
 //! What a build's debug information says: layouts, signatures and constants.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use gimli::{AttributeValue, DwTag, EndianSlice, LittleEndian, SectionId};
 use suture_elf::Build;
@@ -33,12 +33,16 @@ pub(crate) struct Facts {
     pub(crate) layouts: HashMap<String, Layout>,
     /// The type and the value of each integer constant.
     pub(crate) constants: HashMap<String, (String, i64)>,
+    /// Their names, in the order of their declarations.
+    pub(crate) constant_order: Vec<String>,
     /// The type of each variable.
     pub(crate) variables: HashMap<String, String>,
     type_names: HashMap<Entry, String>,
     parameters: HashMap<Entry, Attributes>,
     /// The parameters of the function at each address.
     functions: HashMap<u64, Vec<Entry>>,
+    /// The addresses of the functions that are also inlined somewhere.
+    inlined: HashSet<u64>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -107,6 +111,7 @@ impl Facts {
         }
         for constant in pending.constants {
             let kind = facts.type_name(constant.kind).to_owned();
+            facts.constant_order.push(constant.name.clone());
             facts.constants.insert(constant.name, (kind, constant.number));
         }
         for variable in pending.variables {
@@ -175,7 +180,10 @@ impl Facts {
             match tag {
                 gimli::DW_TAG_compile_unit => {}
                 gimli::DW_TAG_variable => pending.variables.push(own),
-                gimli::DW_TAG_subprogram => function = own.address,
+                gimli::DW_TAG_subprogram => {
+                    function = own.address;
+                    self.inlined.extend(own.origin.and(function));
+                }
                 gimli::DW_TAG_formal_parameter => {
                     if let Some(address) = function {
                         self.functions.entry(address).or_default().push(entry);
@@ -225,6 +233,30 @@ impl Facts {
             all.extend((parameter.name == "_" || !all.contains(&parameter)).then_some(parameter));
         }
         all
+    }
+
+    pub(crate) fn is_inlined(&self, address: u64) -> bool {
+        self.inlined.contains(&address)
+    }
+
+    /// How many integer registers pass a value of a type. `None` if the stack does.
+    pub(crate) fn registers(&self, kind: &str) -> Option<usize> {
+        const PARTS_MAX: usize = 64;
+        let (mut open, mut count) = (vec![kind], 0);
+        for _ in 0..PARTS_MAX {
+            let Some(kind) = open.pop() else { return Some(count) };
+            match self.layouts.get(kind).map(|layout| &layout.members) {
+                _ if kind.starts_with("[0]") || ["float32", "float64"].contains(&kind) => {}
+                _ if kind.starts_with('[') && !kind.starts_with("[]") && !kind.starts_with("[1]") => {
+                    return None;
+                }
+                Some(members) if !kind.is_empty() && !kind.starts_with('*') => {
+                    open.extend(members.iter().map(|(.., part)| part.as_str()));
+                }
+                _ => count += 1,
+            }
+        }
+        None
     }
 
     /// A struct of the runtime.

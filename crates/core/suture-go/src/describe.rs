@@ -20,6 +20,7 @@ pub(crate) fn describe(
 ) {
     let (old, new) = (changes.pairs.old, changes.pairs.new);
     (report.notes, report.data) = (changes.notes.clone(), changes.data.clone());
+    report.already_run.clone_from(&changes.already_run);
     for (before, after, is_alike) in &changes.replaced {
         let FunctionRef { name, symbol, file, line, size } = function(new, *after);
         let why = if *is_alike { "what it refers to" } else { "code" }.to_owned();

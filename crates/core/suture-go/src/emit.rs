@@ -5,6 +5,7 @@
 
 mod hooks;
 mod object;
+mod plugins;
 mod runtime;
 mod tables;
 
@@ -20,7 +21,7 @@ use crate::arch::{self, Destination, Trampoline};
 use crate::changes::{Changes, Revived};
 use crate::descriptor::{Descriptor, ITAB_METHODS};
 use crate::error::GoError;
-use crate::link_map::{Form, Id, Kind, Reference, Symbol};
+use crate::link_map::{Form, Id, Kind, Reference};
 use crate::module::{UNSAFE, UNSAFE_POINTS};
 use crate::program::{Program, refusal};
 use object::{Object, Part};
@@ -177,6 +178,7 @@ impl Emitter<'_, '_> {
             awaited: self.awaited(),
             base_code: self.base_code(),
             runner,
+            plugins: plugins::describe(self.changes)?,
             added: new.facts.added_to(&old.facts),
         };
         let overwrites = self.changes.overwritten.iter().map(|(before, after)| {
@@ -378,19 +380,31 @@ impl Emitter<'_, '_> {
     }
 
     fn awaited(&mut self) -> Vec<Awaited<Target>> {
-        let [before, after] = &self.changes.awaited;
-        let old = before.iter().map(|id| self.old.symbol(*id));
-        let old = old.map(|symbol| (symbol, self.object.outside(symbol.name, symbol.address), true));
-        let new = after
-            .iter()
-            .filter_map(|id| Some((self.new.symbol(*id), Target::Symbol(*self.placed.get(id)?), false)));
-        let awaited = |(own, start, is_old): (&Symbol<'_>, _, _)| Awaited {
-            name: own.name.to_owned(),
-            start,
-            len: own.size.into(),
-            is_old,
-        };
-        let mut all: Vec<_> = old.chain(new).map(awaited).collect();
+        let (changes, mut all) = (self.changes, Vec::new());
+        for (waits, is_old) in changes.awaited.iter().zip([true, false]) {
+            for (id, wait) in waits {
+                let symbol = if is_old { self.old } else { self.new }.symbol(*id);
+                let former = if is_old { Some(*id) } else { changes.pairs.old_of(*id) };
+                let whole = wait.parts.is_empty().then_some(0..symbol.size as usize);
+                for part in wait.parts.iter().cloned().chain(whole) {
+                    let (offset, len) = (
+                        part.start as u64,
+                        part.end.min(symbol.size as usize).saturating_sub(part.start) as u64,
+                    );
+                    let start = match (self.placed.get(id).filter(|_| !is_old), former) {
+                        (Some(code), _) if offset == 0 => Target::Symbol(*code),
+                        (Some(code), _) => {
+                            Target::Symbol(self.object.label("suture.awaited", *code, offset, 0))
+                        }
+                        (None, Some(former)) if is_old || !changes.pairs.differs(*id) => {
+                            self.object.outside(symbol.name, self.old.symbol(former).address + offset)
+                        }
+                        _ => continue,
+                    };
+                    all.push(Awaited { name: symbol.name.to_owned(), start, len, is_old });
+                }
+            }
+        }
         for (place, code, _) in self.changes.base.old_code.iter().filter(|(.., is_awaited)| *is_awaited) {
             all.push(Awaited {
                 name: code.name.clone(),

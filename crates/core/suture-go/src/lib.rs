@@ -14,6 +14,7 @@
 #![forbid(unsafe_code)]
 
 mod abi;
+mod analysis;
 mod arch;
 mod base_patches;
 mod bytes;

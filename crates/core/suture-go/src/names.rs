@@ -66,6 +66,17 @@ pub(crate) fn is_standard(name: &str) -> bool {
     ROOTS.split(' ').any(|root| root == first)
 }
 
+pub(crate) fn is_runtime(name: &str) -> bool {
+    name.starts_with("runtime.") || name.starts_with("internal/runtime/")
+}
+
+/// The package of a function, a variable or a type with a name. Types of the language have an empty one.
+pub(crate) fn package(name: &str) -> &str {
+    let plain = name.split('[').next().unwrap_or_default();
+    let last = plain.rfind('/').unwrap_or(0);
+    plain[last..].find('.').map_or("", |dot| &plain[..last + dot])
+}
+
 /// The prefix of a package's symbols (`PathToPrefix` in `cmd/internal/objabi`).
 pub(crate) fn prefix_of(path: &str) -> String {
     let last = path.rfind('/').unwrap_or(0);

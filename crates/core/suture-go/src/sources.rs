@@ -8,7 +8,7 @@ use suture_diff::critical::{Sources, Start};
 use suture_elf::debug::{FunctionInfo, Inlined, InlinedCode};
 
 use crate::bytes::Reader;
-use crate::link_map::Kind;
+use crate::link_map::{Id, Kind};
 use crate::module::{Function, INLINE_INDEXES, INLINE_TREE};
 use crate::program::Program;
 
@@ -46,6 +46,11 @@ impl Sources for Program<'_, '_> {
 }
 
 impl<'d> Program<'_, 'd> {
+    pub(crate) fn inlines(&self, function: Id, name: &str) -> bool {
+        let copies = self.function(function).and_then(|function| self.inlined_into(&function));
+        copies.into_iter().flatten().any(|((inlined, _), ..)| inlined == name)
+    }
+
     /// The offsets between which each inlined function has code, an outer one before those inside it.
     fn inlined_into(&self, function: &Function<'_, 'd>) -> Option<Vec<(Origin<'d>, u32, u32)>> {
         let layout = &self.module.layout;

@@ -6,6 +6,7 @@ mod frames;
 mod goroutines;
 mod heap;
 mod hooks;
+mod plugins;
 mod register;
 mod values;
 
@@ -196,6 +197,11 @@ pub fn before_switch(
         }
         if *direction == Direction::Off {
             continue;
+        }
+        if let Some(package) = runtime.in_plugins(module)?.first() {
+            return Err(Refusal::Unsupported(format!(
+                "a plugin has its own copy of {package}, which the patch can't change"
+            )));
         }
         // Goroutines lie far apart, so whole pages would only cost time.
         if module.is_preemptible

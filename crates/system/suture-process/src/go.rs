@@ -156,6 +156,18 @@ impl TargetProcess {
         all
     }
 
+    /// The changed packages of which a plugin has brought an old copy since the patch went on.
+    ///
+    /// # Errors
+    /// The runtime's tables can't be read.
+    pub fn packages_in_plugins(&self, image: &PatchImage) -> Result<Vec<String>, MemoryError> {
+        let Some(module) = image.record.go.as_ref().filter(|_| image.head.switch) else {
+            return Ok(Vec::new());
+        };
+        let runtime = Runtime::new(&module.runtime, image.record.bias, &self.memory);
+        Ok(runtime.in_plugins(module)?.into_iter().map(str::to_owned).collect())
+    }
+
     /// Counts the old code of a patch of Go that is on, without stopping the process. In doubt it counts too much.
     ///
     /// # Errors

@@ -1,7 +1,9 @@
 //! Patches stripped Go programs whose collector, preemption and profiler are as busy as they can be.
 
 mod hooks;
+mod mixed;
 mod modules;
+mod old_state;
 mod preempted;
 mod refused;
 mod stacked;

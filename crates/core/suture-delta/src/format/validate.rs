@@ -361,6 +361,7 @@ impl Delta {
         go.base_code.iter().try_for_each(|code| check_name(&code.name))?;
         go.addresses().try_for_each(|address| check_inside(self.meta.old.image, address, 0))?;
         go.old_code.iter().try_for_each(|code| check_name(&code.name))?;
+        go.plugins.iter().flat_map(|plugins| &plugins.packages).try_for_each(|path| check_name(path))?;
         go.awaited.iter().try_for_each(|code| check_name(&code.name))?;
         let check = |target, written: u64| match target {
             Target::Symbol(index) => {

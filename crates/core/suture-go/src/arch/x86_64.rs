@@ -1,5 +1,6 @@
 //! Reads and writes the x86-64 code of Go functions.
 
+mod operations;
 mod wake;
 
 use std::ops::Range;
@@ -9,6 +10,7 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
 use suture_delta::model::JUMP_LEN;
 
+pub(crate) use operations::{Action, BARRIER_BUFFER, Operation, PASSED, Place, operations};
 pub(crate) use wake::{Wake, WakeField};
 
 /// The byte between functions.

@@ -71,7 +71,7 @@ impl Found {
             "main.main" => {
                 self.refusals.push(old.refusal(id, RefusalCode::NeverReturns, "it runs once, as long as the program", &help));
             }
-            name if name.starts_with("runtime.") || name.starts_with("internal/runtime/") => {
+            name if names::is_runtime(name) => {
                 self.refusals.push(old.refusal(id, RefusalCode::UnsupportedRuntime, "it is part of Go's runtime", RESTART));
             }
             _ if !flow.loops.is_empty() && !flow.ends => {

@@ -273,7 +273,7 @@ impl<'p, 'd> Pairs<'p, 'd> {
     }
 
     /// Whether a named symbol of the new build differs from its namesake.
-    pub(super) fn differs(&self, new: Id) -> bool {
+    pub(crate) fn differs(&self, new: Id) -> bool {
         self.of_new[new as usize].iter().any(|at| self.all[*at].differs)
     }
 

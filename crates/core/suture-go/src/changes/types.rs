@@ -6,8 +6,8 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_diff::Options;
 use suture_diff::classify::COMPATIBLE;
 
-use super::RESTART;
 use super::pairs::Pairs;
+use super::{RESTART, constants, reflection};
 use crate::bytes::equal_outside;
 use crate::debug::Layout;
 use crate::descriptor::{COUNTS, Descriptor, EQUAL, Method, POINTER};
@@ -60,7 +60,26 @@ pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>, options: &Options) -> Types<'d>
         found.methods(pairs, (namesake, &before, &after), &required, options);
     }
     found.refusals.extend(renumbered(old, new));
-    found.refusals.extend(constants(old, new));
+    for (kind, name) in constants::renumbered(&old.facts, &new.facts) {
+        let message = format!(
+            "{name} has another value, so what the process has stored has another meaning for new code"
+        );
+        let mut help = format!("give new constants values that were free, or {RESTART}");
+        // Without a type, only their values suggest that the constants belong together.
+        if kind == name {
+            if let Some(reason) = options.compatible_types.get(name) {
+                found.notes.push(format!("constant {name} has another value; {COMPATIBLE}: {reason}"));
+                continue;
+            }
+            help =
+                format!("{help}; if the process stores none of them, say --type '{name}=compatible: REASON'");
+        }
+        found.refusals.push(refusal(kind, RefusalCode::TypeLayoutChanged, &message, &help));
+    }
+    for name in reflection::made_types(old, new) {
+        let message = "new code tests for this type, but reflection in the process may have made another descriptor for it";
+        found.unless_compatible(name, RefusalCode::TypeIdentityChanged, message, options);
+    }
     found.refusals.sort_by(|a, b| a.symbol.cmp(&b.symbol));
     found
 }
@@ -171,6 +190,15 @@ impl<'d> Types<'d> {
                 .iter()
                 .zip(required)
                 .any(|(own, all)| own.is_some_and(|own| all.contains(&(name, own))));
+            let unseen = |found: &mut Self, what: &str| {
+                let message = format!("its method {} {what}", String::from_utf8_lossy(name));
+                found.unless_compatible(
+                    names::of_type(after.symbol.name),
+                    RefusalCode::VtableChanged,
+                    &message,
+                    options,
+                );
+            };
             let what = match (was, is, signatures) {
                 (Some(_), Some(_), [Some(before), Some(after)]) if before != after => "has another signature",
                 (Some(old), Some(_), _)
@@ -186,17 +214,16 @@ impl<'d> Types<'d> {
                     continue;
                 }
                 (None, ..) => {
+                    let is_reflected = |new| {
+                        reflection::can_call(pairs.new, &new) && reflection::is_meant_for_it(pairs, &new)
+                    };
                     if is_required {
-                        let message = format!(
-                            "its method {} is new, and an interface asks for it, but type assertions in the process won't find it",
-                            String::from_utf8_lossy(name)
+                        unseen(
+                            self,
+                            "is new, and an interface asks for it, but type assertions in the process won't find it",
                         );
-                        self.unless_compatible(
-                            names::of_type(after.symbol.name),
-                            RefusalCode::VtableChanged,
-                            &message,
-                            options,
-                        );
+                    } else if is.is_some_and(is_reflected) {
+                        unseen(self, "is new, but reflection in the process won't find it");
                     }
                     continue;
                 }
@@ -216,6 +243,8 @@ impl<'d> Types<'d> {
                     &message,
                     &help,
                 ));
+            } else if was.is_some_and(|old| reflection::can_call(pairs.old, &old)) {
+                unseen(self, &format!("{what}, but reflection in the process can still call the old one"));
             }
         }
     }
@@ -239,33 +268,4 @@ fn renumbered(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
     let (before, after) = (lost(old, new), lost(new, old));
     let both = before.intersection(&after).filter(|name| !name.starts_with(['*', '[']));
     both.map(|name| refusal(name, RefusalCode::TypeIdentityChanged, message, help)).collect()
-}
-
-/// Constants of a package's own type that have passed a value on to another, as after an insertion under `iota`.
-fn constants(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
-    let package = |name: &'_ str| name.rsplit_once('.').map(|(package, _)| package.to_owned());
-    let has = |program: &Program<'_, '_>, constant: &(String, i64)| {
-        program.facts.constants.values().any(|own| own == constant)
-    };
-    let mut found = BTreeMap::new();
-    for (name, after) in &new.facts.constants {
-        let Some(before) = old.facts.constants.get(name).filter(|before| before.1 != after.1) else {
-            continue;
-        };
-        if package(&after.0) == package(name) && (has(old, after) || has(new, before)) {
-            found.entry(&after.0).and_modify(|first: &mut &String| *first = name.min(first)).or_insert(name);
-        }
-    }
-    let refused = |(kind, name): (&String, &String)| {
-        let message = format!(
-            "{name} has another value, so what the process has stored has another meaning for new code"
-        );
-        refusal(
-            kind,
-            RefusalCode::TypeLayoutChanged,
-            &message,
-            &format!("give new constants values that were free, or {RESTART}"),
-        )
-    };
-    found.into_iter().map(refused).collect()
 }

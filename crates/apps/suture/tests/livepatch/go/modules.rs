@@ -21,6 +21,11 @@ package words
 func First() string { var all []*string; for _, own := range []string{"x", "y"} { all = append(all, &own) }; return *all[0] }
 "#;
 
+/// It needs Go 1.23.
+const ITERATOR: &str = r#"package words
+func Second() string { for word := range func(yield func(string) bool) { yield("e") } { return word }; return "" }
+"#;
+
 /// Each module with its version, its `go.mod` and its files.
 fn publish(here: &Path) {
     let word = |name: &str, word: &str| {
@@ -37,6 +42,13 @@ fn publish(here: &Path) {
         ("words", "v1.1.0", "go 1.19", vec![word("First", "b"), word("Second", "a")]),
         ("words", "v1.2.0", "go 1.19", vec![word("First", "b"), word("Second", "c")]),
         ("words", "v1.3.0", "go 1.22", vec![("first.go".to_owned(), LOOP.to_owned()), word("Second", "d")]),
+        ("words", "v1.4.0", "go 1.21", vec![("first.go".to_owned(), LOOP.to_owned()), word("Second", "a")]),
+        (
+            "words",
+            "v1.5.0",
+            "go 1.23",
+            vec![("first.go".to_owned(), LOOP.to_owned()), ("second.go".to_owned(), ITERATOR.to_owned())],
+        ),
     ] {
         let (tree, served) = (
             here.join(format!("example.org/{module}@{version}")),
@@ -150,6 +162,32 @@ fn a_fix_of_the_standard_library_goes_live() {
             "a a std-fixed"
         );
     }
+}
+
+#[test]
+fn deep_a_raised_go_directive_holds_for_the_whole_module() {
+    let site = Site::new(
+        INSTALLED,
+        &format!("{CHECKOUT}; go get example.org/words@v1.4.0; go build -trimpath -o ../daemon"),
+    );
+    let built = site.build("--source source --module example.org/words@v1.5.0");
+    assert_eq!(built.exit, Some(0), "{built:?}");
+    let mut target = Target::start(Command::new(site.0.directory().join("daemon")));
+    assert_eq!(target.ask(""), "y a std");
+    done(&site.0, &["apply"], &target);
+    assert_eq!(target.ask(""), "x e std");
+}
+
+#[test]
+fn deep_a_setting_that_the_process_does_not_know_is_refused() {
+    let fix = r#"file=html/escape.go name=std@$(go env GOVERSION)/html/escape.go
+        sed 's/^func UnescapeString.*/var known, added = godebug.New("panicnil"), godebug.New("added")\n&\n\ts += known.Value() + added.Value() + "!"/
+             s|^import (|&"internal/godebug"|' "$(go env GOROOT)/src/$file" > fixed
+        diff -u --label "a/$name" --label "b/$name" "$(go env GOROOT)/src/$file" fixed > fix || true
+        sed 's/New("added/New("\x23added/' fix > unlisted"#;
+    let site = Site::new(INSTALLED, &format!("{INSTALL}; {fix}"));
+    assert_eq!(super::refused::listed(&site.build("--patch fix"), "refusals", &["symbol"]), ["html.added"]);
+    assert_eq!(site.answer_with("--patch unlisted"), "a a std!");
 }
 
 #[test]

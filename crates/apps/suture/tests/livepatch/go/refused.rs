@@ -9,7 +9,7 @@ fn built(version: &str, source: &str, options: &str) -> Ran {
     changed(version, source, options).1
 }
 
-fn listed(ran: &Ran, list: &str, keys: &[&str]) -> Vec<String> {
+pub(super) fn listed(ran: &Ran, list: &str, keys: &[&str]) -> Vec<String> {
     let line = |own: &Value| keys.iter().map(|key| own[key].as_str().unwrap()).collect::<Vec<_>>().join(" ");
     let mut all: Vec<_> =
         ran.json[list].as_array().unwrap_or_else(|| panic!("{ran:?}")).iter().map(line).collect();

@@ -86,6 +86,9 @@ pub struct OldCode {
     /// Whether an earlier patch of a JVM has made lambdas or objects with it, which may still live.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub earlier_objects: bool,
+    /// Whether it is a package of Go of which a plugin has its own copy.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub in_plugin: bool,
     /// The jar that has it as a shaded copy of a class.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shaded_in: Option<String>,
@@ -102,6 +105,7 @@ pub(in crate::engine) const UNKNOWN: OldCode = OldCode {
     frames: None,
     other_version: false,
     earlier_objects: false,
+    in_plugin: false,
     shaded_in: None,
     already_run: None,
 };
@@ -120,6 +124,9 @@ impl fmt::Display for OldCode {
                 jar.escape_debug(),
                 function.escape_debug()
             );
+        }
+        if self.in_plugin {
+            return write!(f, "a plugin has its own copy of {}", function.escape_debug());
         }
         if self.earlier_objects {
             return write!(

@@ -37,6 +37,11 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
     found
 }
 
+fn in_plugins(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
+    let copy = |package| OldCode { function: Some(package), in_plugin: true, ..UNKNOWN };
+    target.packages_in_plugins(image).map_or(vec![UNKNOWN], |all| all.into_iter().map(copy).collect())
+}
+
 fn patch(target: &TargetProcess, images: &[&PatchImage]) -> Applied {
     let image = images[0];
     let head = &image.head;
@@ -59,7 +64,7 @@ fn patch(target: &TargetProcess, images: &[&PatchImage]) -> Applied {
         changed_at: head.changed_at,
         by: if head.by.is_empty() { head.by_uid.to_string() } else { head.by.clone() },
         functions: image.record.sites.iter().map(|site| site.name.clone()).collect(),
-        old_code: old_code(target, image),
+        old_code: [old_code(target, image), in_plugins(target, image)].concat(),
     }
 }
 

@@ -1,0 +1,87 @@
+//! A switch waits for the frames whose changes depend on those of their callees, and for no others.
+
+use super::{DEBIAN, INSTALLED, changed, done};
+
+/// Each line names a function. That waits in `pause` for the next line, and then ends.
+const MOVES: &str = r#"package main
+import ("bufio"; "os"; "sync")
+var lock sync.Mutex
+var shared sync.RWMutex
+var lines = bufio.NewScanner(os.Stdin)
+var never, other chan int
+var last *[4]int
+var size int
+func pause() { os.Stdout.WriteString("paused\n"); lines.Scan() }
+func store(n int) { «if n > 100 { return };|» println(n) }
+func checkUp() { pause(); «|if size > 100 { return };» store(size) }
+func book() { «|lock.Lock(); defer lock.Unlock();» println() }
+func lockDown() { pause(); «lock.Lock(); defer lock.Unlock();|» book() }
+func begin() { shared.«RLock|Lock»() }
+func end() { shared.«RUnlock|Unlock»() }
+func lockPair() { begin(); pause(); end() }
+func changedPair() { println(«1|2»); begin(); pause(); end() }
+func outsidePair() { pause(); begin(); end() }
+func verify(word []byte) int { «|word[0] = 0;» return len(word) }
+func wipes() { pause(); verify([]byte(os.Args[0])) }
+func keep(id, most *[4]int) bool { «|last = id;» return id == most }
+func escapes() { pause(); var id [4]int; keep(&id, «nil|&[4]int{9}») }
+func sleep(n int) { println(n «* 1000|») }
+func unit() { pause(); sleep(«2|2000») }
+func limit(n int) int { «|if n < 0 { return 0 };» return n + 1 }
+func independent() {
+	pause()
+	«|select { case <-never: return; case <-other: ; default: }; if (map[int]bool{size: true})[-1] { return }»
+	limit(size)
+}
+func main() {
+	all := map[string]func(){"checkUp": checkUp, "lockDown": lockDown, "lockPair": lockPair, "changedPair": changedPair,
+		"outsidePair": outsidePair, "wipes": wipes, "escapes": escapes, "unit": unit, "independent": independent}
+	for lines.Scan() { all[lines.Text()](); os.Stdout.WriteString("ended\n") }
+}
+"#;
+
+fn waits(version: &str) {
+    let (pair, built) = changed(version, MOVES, "");
+    assert_eq!(built.exit, Some(0), "{built:?}");
+    let mut target = pair.start();
+    for (function, waits) in [
+        ("checkUp", [true, false]),
+        ("lockDown", [true, true]),
+        ("lockPair", [true, true]),
+        ("changedPair", [true, true]),
+        ("outsidePair", [false, false]),
+        // The oldest compiler always copies the string. Later ones add comparisons that look like a moved check.
+        ("wipes", [version != DEBIAN; 2]),
+        ("escapes", [true, true]),
+        ("unit", [true, true]),
+        ("independent", [false, false]),
+    ] {
+        for (verb, waits) in ["apply", "revert"].into_iter().zip(waits) {
+            assert_eq!(target.ask(function), "paused");
+            if waits {
+                let refused = pair.operate(&[verb], &target, &["--timeout", "300ms"]);
+                assert_eq!(
+                    refused.exit,
+                    Some(4),
+                    "{verb} in {function}: {refused:?} {}",
+                    built.json["notes"]
+                );
+                assert_eq!(target.ask(""), "ended");
+                done(&pair, &[verb], &target);
+            } else {
+                done(&pair, &[verb], &target);
+                assert_eq!(target.ask(""), "ended");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_switch_waits_where_two_changes_depend_on_each_other() {
+    waits(INSTALLED);
+}
+
+#[test]
+fn deep_a_switch_waits_in_the_oldest_go() {
+    waits(DEBIAN);
+}

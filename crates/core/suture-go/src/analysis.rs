@@ -1,0 +1,167 @@
+//! Answers questions about the code of one build: when it runs, what it computes, and where its values go.
+//!
+//! Only the functions near a change are decoded, each once.
+
+mod body;
+mod lifetime;
+mod outputs;
+mod startup;
+
+use std::cell::RefCell;
+use std::collections::{BTreeSet, HashMap};
+use std::rc::Rc;
+
+use crate::arch::Action;
+use crate::descriptor::{Descriptor, ITAB_METHODS};
+use crate::link_map::{Id, Kind};
+use crate::names;
+use crate::program::Program;
+pub(crate) use body::Body;
+pub(crate) use lifetime::{Change, Keeper, Search};
+pub(crate) use outputs::{Input, Output, Sink};
+pub(crate) use startup::Root;
+
+pub(crate) struct Analysis<'p, 'd> {
+    pub(crate) program: &'p Program<'p, 'd>,
+    bodies: RefCell<HashMap<Id, Rc<Body<'d>>>>,
+    serving: RefCell<HashMap<Id, Rc<BTreeSet<usize>>>>,
+    /// The methods that each function calls through interfaces.
+    methods: HashMap<Id, Vec<&'d str>>,
+}
+
+impl<'p, 'd> Analysis<'p, 'd> {
+    pub(crate) fn new(program: &'p Program<'p, 'd>) -> Self {
+        let mut methods = HashMap::<_, Vec<_>>::new();
+        for (name, _, callers) in program.map.interfaces.iter().flat_map(|interface| &interface.methods) {
+            for caller in callers {
+                methods.entry(*caller).or_default().push(*name);
+            }
+        }
+        Self { program, bodies: RefCell::default(), serving: RefCell::default(), methods }
+    }
+
+    pub(crate) fn name(&self, id: Id) -> &'d str {
+        self.program.symbol(id).name
+    }
+
+    pub(crate) fn is_function(&self, id: Id) -> bool {
+        self.program.symbol(id).kind == Kind::Function
+    }
+
+    /// Whether a symbol is a variable that the source declares outside the runtime.
+    pub(crate) fn is_variable(&self, id: Id) -> bool {
+        let symbol = self.program.symbol(id);
+        symbol.kind == Kind::Variable
+            && symbol.is_named
+            && !names::is_runtime(symbol.name)
+            && !names::is_init_task(symbol.name)
+    }
+
+    pub(crate) fn type_of(&self, variable: Id) -> &'p str {
+        self.program.facts.variables.get(self.name(variable)).map_or("", String::as_str)
+    }
+
+    pub(crate) fn body(&self, function: Id) -> Rc<Body<'d>> {
+        let mut bodies = self.bodies.borrow_mut();
+        Rc::clone(bodies.entry(function).or_insert_with(|| Rc::new(Body::read(self.program, function))))
+    }
+
+    pub(crate) fn methods_called_by(&self, function: Id) -> &[&'d str] {
+        self.methods.get(&function).map_or(&[], Vec::as_slice)
+    }
+
+    /// The symbols that a function or data refers to. The value of a function stands for that function.
+    pub(crate) fn targets(&self, id: Id) -> impl Iterator<Item = Id> {
+        let references =
+            self.program.symbol(id).references.iter().filter(|reference| reference.field().is_some());
+        references
+            .map(|reference| self.program.behind_value(reference.target))
+            .filter(move |target| *target != id)
+    }
+
+    /// The reverse of [`Self::targets`].
+    pub(crate) fn users(&self, id: Id) -> impl Iterator<Item = Id> {
+        let direct = self.program.users(id).iter();
+        let all = direct.flat_map(|user| {
+            let is_value = names::is_function_value(self.name(*user));
+            if is_value { self.program.users(*user) } else { std::slice::from_ref(user) }
+        });
+        all.copied()
+    }
+
+    /// Each function that refers to a symbol, with the step that does.
+    pub(crate) fn sites(&self, id: Id) -> Vec<(Id, usize)> {
+        let mut sites = Vec::new();
+        for user in self.users(id).filter(|user| self.is_function(*user)) {
+            sites.extend(self.body(user).steps_with(id).map(|at| (user, at)));
+        }
+        sites
+    }
+
+    /// The calls of a method through the interfaces that its type is converted to.
+    ///
+    /// Most of the standard library's interfaces would lead everywhere, and are left out.
+    pub(crate) fn interface_calls(&self, method: Id) -> Vec<(Id, usize)> {
+        let (program, mut found) = (self.program, Vec::new());
+        let forms: Vec<Id> =
+            self.users(method).filter(|id| program.is_wrapper(*id)).chain([method]).collect();
+        for id in forms
+            .iter()
+            .flat_map(|form| self.users(*form))
+            .filter(|id| program.symbol(*id).kind == Kind::Itab)
+        {
+            let itab = Descriptor::of(program, id);
+            let name = itab.target(0).map_or("", |interface| self.name(interface));
+            let is_followed = !names::is_standard(names::of_type(name)) || name.ends_with("net.Listener");
+            let interface =
+                program.map.interfaces.iter().find(|interface| is_followed && interface.name == name);
+            for ((.., callers), offset) in interface
+                .into_iter()
+                .flat_map(|interface| &interface.methods)
+                .zip((ITAB_METHODS..).step_by(8))
+            {
+                for caller in
+                    callers.iter().filter(|_| itab.target(offset).is_some_and(|code| forms.contains(&code)))
+                {
+                    found.extend(self.body(*caller).calls_through(offset as u64).map(|at| (*caller, at)));
+                }
+            }
+        }
+        found
+    }
+
+    /// Whether a step that refers to a variable may change it, or the object that it points to.
+    pub(crate) fn modifies(&self, (function, at): (Id, usize)) -> bool {
+        const WRITERS: [&str; 4] = ["runtime.mapassign", "runtime.mapdelete", "runtime.chan", "sync"];
+        let body = self.body(function);
+        let step = &body.steps[at];
+        let is_address = step.action == Action::Compute;
+        let is_write = |action| matches!(action, Action::Store | Action::Update);
+        is_write(step.action)
+            || step.writes.iter().flat_map(|place| body.uses(Some(at), *place)).any(|(user, place)| {
+                let (step, callee) = (&body.steps[user], body.callee(user));
+                let is_method = callee.contains(".(*") && !names::is_standard(callee);
+                is_write(step.action) && (is_address || step.pointer.is_some_and(|(base, _)| base == place))
+                    || WRITERS.iter().any(|start| callee.starts_with(start))
+                    || is_method && step.reads.first() == Some(&place)
+                    || is_address && step.action == Action::Call && !names::is_runtime(callee)
+            })
+    }
+}
+
+/// The nodes within `depth` edges of the first ones, which are included.
+pub(crate) fn reach<T: Copy + Ord, I: IntoIterator<Item = T>>(
+    first: impl IntoIterator<Item = T>,
+    depth: usize,
+    next: impl Fn(T) -> I,
+) -> BTreeSet<T> {
+    let mut found: BTreeSet<T> = first.into_iter().collect();
+    let mut level: Vec<T> = found.iter().copied().collect();
+    for _ in 0..depth {
+        level = level.into_iter().flat_map(&next).filter(|node| found.insert(*node)).collect();
+        if level.is_empty() {
+            break;
+        }
+    }
+    found
+}

@@ -1,0 +1,323 @@
+//! Follows a value through direct calls, to a place that outlives a request.
+
+use std::collections::{HashSet, VecDeque};
+
+use super::body::Origin;
+use super::{Analysis, Body, Output, Sink, reach};
+use crate::arch::{Action, PASSED, Place};
+use crate::link_map::Id;
+use crate::names;
+
+/// How many calls and returns a value is followed through.
+const DISTANCE_MAX: usize = 5;
+/// Methods of the standard library that keep their arguments in their receiver.
+const KEEPING: [&str; 10] = [
+    "Store",
+    "LoadOrStore",
+    "Swap",
+    "StorePointer",
+    "SwapPointer",
+    "PushBack",
+    "PushFront",
+    "Handle",
+    "HandleFunc",
+    "register",
+];
+
+/// How much of a value a fix changes. It decides which places count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Change {
+    /// The function may now fail in its place. Only a cache avoids the new check.
+    Checked,
+    /// The function may now choose another value. Startup code also keeps the old choice.
+    Chosen,
+    /// It is computed differently. Each lasting place counts.
+    Computed,
+}
+
+/// A place that outlives a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Keeper {
+    Variable(Id),
+    /// The frame or the receiver of a function, or a goroutine that it starts.
+    Function(Id),
+    /// The `sync.Pool` that this function fills.
+    Pool(Id),
+}
+
+/// A function that the value is in.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct Context {
+    function: Id,
+    change: Change,
+    /// The calls that have passed the value down to it.
+    calls: Vec<(Id, usize)>,
+    distance: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Lead {
+    /// The value is, or is part of, the one with this origin.
+    Value(Origin),
+    /// It is stored behind the pointer that a step finds in a place.
+    Behind(usize, Place),
+}
+
+pub(crate) struct Search<'a, 'd> {
+    analysis: &'a Analysis<'a, 'd>,
+    open: VecDeque<(Context, Lead)>,
+    found: Vec<Keeper>,
+}
+
+impl<'a, 'd> Search<'a, 'd> {
+    /// The places that keep these outputs of a function.
+    pub(crate) fn keepers(
+        analysis: &'a Analysis<'a, 'd>,
+        function: Id,
+        outputs: &[(&Output<'_>, Change)],
+    ) -> Vec<Keeper> {
+        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new() };
+        for (output, change) in outputs {
+            let context = Context { function, change: *change, calls: Vec::new(), distance: 0 };
+            match output.sink {
+                Sink::Variable(_) | Sink::Field(_) => search.stored(&context, output.at),
+                Sink::Argument(_, place) => search.passed(&context, output.at, place),
+                Sink::Result(place) => search.returned(&context, place),
+            }
+        }
+        let mut seen = HashSet::new();
+        while let Some((context, lead)) = search.open.pop_front() {
+            if seen.insert((context.function, context.change, context.calls.last().copied(), lead)) {
+                match lead {
+                    Lead::Value(origin) => search.follow(&context, origin),
+                    Lead::Behind(at, place) => search.find_owner(&context, at, place),
+                }
+            }
+        }
+        search.found.sort_unstable();
+        search.found.dedup();
+        search.found
+    }
+
+    fn add(&mut self, context: &Context, lead: Lead) {
+        self.open.push_back((context.clone(), lead));
+    }
+
+    fn keep(&mut self, context: &Context, at: usize, keeper: Keeper) {
+        let site = context.calls.first().copied().unwrap_or((context.function, at));
+        let counts = match context.change {
+            Change::Checked => false,
+            Change::Chosen => !self.analysis.runs_at(site).roots.is_empty(),
+            Change::Computed => true,
+        };
+        self.found.extend(counts.then_some(keeper));
+    }
+
+    fn follow(&mut self, context: &Context, (origin, place): Origin) {
+        let (analysis, function) = (self.analysis, context.function);
+        let body = analysis.body(function);
+        for (at, place) in body.uses(origin, place) {
+            let step = &body.steps[at];
+            match step.action {
+                Action::Store if step.reads.contains(&place) => self.stored(context, at),
+                Action::Call => self.passed(context, at, place),
+                Action::Return => self.returned(context, place),
+                // A sum of two values is a counter or a position. Only scaling keeps a value.
+                Action::Compute | Action::Load
+                    if step.reads.len() + usize::from(step.action == Action::Load) == 1 =>
+                {
+                    for to in step.writes.iter().filter(|to| **to != Place::Flags) {
+                        self.add(context, Lead::Value((Some(at), *to)));
+                    }
+                }
+                _ => {}
+            }
+            if context.distance > 0
+                && context.change != Change::Checked
+                && self.is_held_in_loop(context, origin, at)
+            {
+                self.keep(context, origin.unwrap_or(0), Keeper::Function(function));
+            }
+        }
+    }
+
+    /// Whether a goroutine gets the value once, and uses it in its serving loop.
+    fn is_held_in_loop(&self, context: &Context, origin: Option<usize>, at: usize) -> bool {
+        let analysis = self.analysis;
+        let (outer, call) =
+            context.calls.first().map_or((context.function, origin), |(id, at)| (*id, Some(*at)));
+        let is_outside = |id, at: Option<usize>| at.is_none_or(|at| !analysis.serving(id).contains(&at));
+        context.calls.len() <= 1
+            && (analysis.name(outer) == "main.main" || analysis.is_goroutine(outer))
+            && is_outside(outer, call)
+            && is_outside(context.function, origin)
+            && !is_outside(context.function, Some(at))
+    }
+
+    fn stored(&mut self, context: &Context, at: usize) {
+        let body = self.analysis.body(context.function);
+        match (body.target(at), body.steps[at].pointer) {
+            (Some(variable), _) => {
+                self.keep(&context.cached_if(body.tests(variable)), at, Keeper::Variable(variable));
+            }
+            (_, Some((base, _))) => self.add(context, Lead::Behind(at, base)),
+            _ => {}
+        }
+    }
+
+    fn passed(&mut self, context: &Context, at: usize, place: Place) {
+        let (analysis, body) = (self.analysis, self.analysis.body(context.function));
+        let Some((callee, name)) = body.targets[at] else { return };
+        let method = name.rsplit('.').next().unwrap_or_default();
+        if name == "runtime.newproc" {
+            let started = (0..at)
+                .rev()
+                .filter_map(|step| body.target(step))
+                .find(|id| names::is_numbered_function(analysis.name(*id)));
+            let is_followed = |id: &Id| analysis.is_function(*id) && !names::is_runtime(analysis.name(*id));
+            let near = reach(started, 2, |id| analysis.targets(id).filter(is_followed));
+            if near.into_iter().any(|id| !analysis.serving(id).is_empty()) {
+                self.keep(context, at, Keeper::Function(context.function));
+            }
+        } else if name.starts_with("runtime.mapassign") {
+            // A key is only kept as data of startup code, such as an entry of a deny list.
+            if context.change == Change::Computed
+                && (analysis.is_guarded(context.function)
+                    || !analysis.runs_at((context.function, at)).roots.is_empty())
+            {
+                self.add(context, Lead::Behind(at, PASSED[1]));
+            }
+        } else if names::is_standard(name) && KEEPING.contains(&method) && place != PASSED[0] {
+            let is_cache = body.calls().any(|call| body.callee(call).contains(").Load"));
+            self.add(&context.cached_if(is_cache), Lead::Behind(at, PASSED[0]));
+        } else if names::is_standard(name)
+            && names::package(name) != names::package(analysis.name(context.function))
+        {
+            if method.starts_with("ListenAndServe") || method == "Serve" {
+                self.keep(context, at, Keeper::Function(context.function));
+            }
+            for result in body.steps[at].writes.iter().filter(|_| !name.starts_with("runtime.map")) {
+                self.add(context, Lead::Value((Some(at), *result)));
+            }
+        } else if context.distance < DISTANCE_MAX && context.calls.len() < 2 {
+            let calls = [&context.calls[..], &[(context.function, at)]].concat();
+            let inner =
+                Context { function: callee, calls, distance: context.distance + 1, change: context.change };
+            self.add(&inner, Lead::Value((None, place)));
+        }
+    }
+
+    /// The calls that a function returns to.
+    fn callers(&self, context: &Context) -> Vec<(Context, usize)> {
+        let mut outer = context.clone();
+        if let Some((function, at)) = outer.calls.pop() {
+            return vec![(Context { function, distance: outer.distance - 1, ..outer }, at)];
+        }
+        outer.distance += 1;
+        let sites =
+            if outer.distance > DISTANCE_MAX { Vec::new() } else { self.analysis.sites(context.function) };
+        let calls =
+            sites.into_iter().filter(|(id, at)| self.analysis.body(*id).steps[*at].action == Action::Call);
+        calls.map(|(function, at)| (Context { function, ..outer.clone() }, at)).collect()
+    }
+
+    fn returned(&mut self, context: &Context, place: Place) {
+        let (analysis, function) = (self.analysis, context.function);
+        for (outer, at) in self.callers(context) {
+            self.add(&outer, Lead::Value((Some(at), place)));
+        }
+        if context.distance == 0 && context.change == Change::Computed {
+            for (function, at) in analysis.interface_calls(function) {
+                self.add(
+                    &Context { function, distance: 1, ..context.clone() },
+                    Lead::Value((Some(at), place)),
+                );
+            }
+        }
+        if context.calls.is_empty() {
+            for user in analysis.users(function) {
+                let is_pool = |id| {
+                    analysis.type_of(id).ends_with("sync.Pool") || analysis.name(id).ends_with("sync.Pool")
+                };
+                let receivers = analysis.receivers(user, function);
+                if receivers.iter().flatten().any(|name| name.contains(".OnceValue")) {
+                    self.keep(&context.cached_if(true), 0, Keeper::Function(function));
+                } else if receivers.iter().any(Option::is_some)
+                    && analysis.targets(user).chain([user]).any(is_pool)
+                {
+                    self.keep(context, 0, Keeper::Pool(function));
+                }
+            }
+        }
+    }
+
+    fn find_owner(&mut self, context: &Context, at: usize, place: Place) {
+        let (analysis, body) = (self.analysis, self.analysis.body(context.function));
+        for (origin, place) in body.origins(at, place) {
+            let Some(origin) = origin else {
+                self.find_owner_in_callers(context, at, place);
+                continue;
+            };
+            let (step, callee) = (&body.steps[origin], body.callee(origin));
+            match body.target(origin) {
+                Some(variable) if analysis.is_variable(variable) => {
+                    self.keep(context, at, Keeper::Variable(variable));
+                }
+                _ if callee.starts_with("runtime.mapa") => {
+                    self.add(&context.cached_if(is_cache(&body, origin)), Lead::Behind(origin, PASSED[1]));
+                }
+                _ if step.action == Action::Call => self.add(context, Lead::Value((Some(origin), place))),
+                _ => {
+                    let base = step.pointer.map(|(base, _)| base).or(step.reads.first().copied());
+                    self.open.extend(base.map(|base| (context.clone(), Lead::Behind(origin, base))));
+                }
+            }
+        }
+    }
+
+    fn find_owner_in_callers(&mut self, context: &Context, at: usize, place: Place) {
+        let (analysis, function) = (self.analysis, context.function);
+        for (outer, call) in self.callers(context).into_iter().filter(|_| PASSED.contains(&place)) {
+            self.add(&outer, Lead::Behind(call, place));
+        }
+        // An option of a constructor is a closure that takes only the object.
+        let signature = analysis.program.facts.signature(analysis.program.symbol(function).address);
+        let is_option = names::is_numbered_function(analysis.name(function))
+            && place == PASSED[0]
+            && signature.iter().filter(|parameter| !parameter.is_result).count() == 1
+            && analysis.body(function).calls().next().is_none();
+        let is_early = |site: &(Id, usize)| analysis.runs_at(*site).only_once().is_some();
+        if is_option && let Some((maker, _)) = analysis.sites(function).into_iter().find(is_early) {
+            self.keep(context, at, Keeper::Function(maker));
+        }
+        // The receiver of a handler is registered once.
+        let name = analysis.name(function);
+        if name.ends_with(".ServeHTTP") && place == PASSED[0]
+            || name.ends_with("-fm") && !PASSED.contains(&place)
+        {
+            self.keep(context, at, Keeper::Function(function));
+        }
+    }
+}
+
+impl Context {
+    /// A cache answers in place of the function, so any change of that counts.
+    fn cached_if(&self, is_cache: bool) -> Self {
+        Self { change: if is_cache { Change::Computed } else { self.change }, ..self.clone() }
+    }
+}
+
+/// Whether a function looks into a map of some type, calls another function, and then assigns to the map.
+fn is_cache(body: &Body<'_>, assignment: usize) -> bool {
+    let kind = |at| body.origins(at, PASSED[0]).into_iter().find_map(|(origin, _)| body.target(origin?));
+    let is_lookup =
+        |at: &usize| body.callee(*at).starts_with("runtime.mapaccess") && kind(*at) == kind(assignment);
+    body.calls().filter(is_lookup).any(|lookup| {
+        // The way round a serving loop belongs to another request.
+        let later =
+            reach([lookup], usize::MAX, |at| body.next[at].iter().copied().filter(move |to| *to > lookup));
+        let computes =
+            |at: &usize| body.steps[*at].action == Action::Call && !names::is_runtime(body.callee(*at));
+        later.contains(&assignment) && later.range(..assignment).any(computes)
+    })
+}

@@ -1,0 +1,146 @@
+//! Reduces x86-64 instructions to the places that they read and write.
+
+use std::ops::Range;
+
+use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
+
+use super::{branch, instructions};
+
+/// A place in which a function keeps a value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Place {
+    Register(Register),
+    /// An offset in its frame.
+    Slot(u64),
+    Flags,
+}
+
+/// The registers of parameters and results, in their order (`cmd/compile/abi-internal.md`).
+pub(crate) const PASSED: [Place; 9] = [
+    Place::Register(Register::RAX),
+    Place::Register(Register::RBX),
+    Place::Register(Register::RCX),
+    Place::Register(Register::RDI),
+    Place::Register(Register::RSI),
+    Place::Register(Register::R8),
+    Place::Register(Register::R9),
+    Place::Register(Register::R10),
+    Place::Register(Register::R11),
+];
+/// The only register that a write barrier changes.
+pub(crate) const BARRIER_BUFFER: Place = PASSED[8];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Action {
+    Copy,
+    Compute,
+    /// Takes an address in the frame.
+    FrameAddress,
+    Load,
+    Store,
+    /// Reads and writes the same memory, as a counter or a lock does.
+    Update,
+    Compare,
+    Call,
+    Return,
+    /// Jumps through a table.
+    Switch,
+}
+
+/// The effect of one instruction.
+#[derive(Debug, Clone)]
+pub(crate) struct Operation {
+    pub(crate) bytes: Range<usize>,
+    pub(crate) action: Action,
+    pub(crate) reads: Vec<Place>,
+    pub(crate) writes: Vec<Place>,
+    /// The pointer through which it accesses memory outside the frame, and the offset from that.
+    pub(crate) pointer: Option<(Place, u64)>,
+    /// Its immediate operand, or 0.
+    pub(crate) number: u64,
+    pub(crate) jump: Option<usize>,
+    pub(crate) falls_through: bool,
+}
+
+pub(crate) fn operations(code: &[u8]) -> Vec<Operation> {
+    let mut factory = InstructionInfoFactory::new();
+    let all = instructions(code, 0).filter(|instruction| instruction.mnemonic() != Mnemonic::Nop);
+    all.map(|instruction| operation(&instruction, &mut factory)).collect()
+}
+
+/// The stack pointer, the goroutine and the zero register hold no values of the program.
+fn place(register: Register) -> Option<Place> {
+    const FIXED: [Register; 6] =
+        [Register::None, Register::RIP, Register::RSP, Register::RBP, Register::R14, Register::ZMM15];
+    Some(register.full_register()).filter(|full| !FIXED.contains(full)).map(Place::Register)
+}
+
+fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) -> Operation {
+    use Mnemonic::{Cmp, Lea, Mov, Movsd, Movsx, Movsxd, Movups, Movzx, Sar, Test, Xchg};
+    let (info, flow, mnemonic) =
+        (factory.info(instruction), instruction.flow_control(), instruction.mnemonic());
+    let (mut reads, mut writes, mut pointer, mut number) = (Vec::new(), Vec::new(), None, 0);
+    let mut action = Action::Compute;
+    for (operand, kind) in (0..).zip(instruction.op_kinds()) {
+        let access = info.op_access(operand);
+        let is_read = !matches!(access, OpAccess::Write | OpAccess::None);
+        let is_written =
+            !matches!(access, OpAccess::Read | OpAccess::CondRead | OpAccess::None | OpAccess::NoMemAccess);
+        let (base, offset) = (instruction.memory_base(), instruction.memory_displacement64());
+        let mut places = [None; 2];
+        match kind {
+            OpKind::Register => places[0] = place(instruction.op_register(operand)),
+            OpKind::Memory if mnemonic == Lea && base == Register::RSP => action = Action::FrameAddress,
+            OpKind::Memory if mnemonic == Lea => {
+                places = [base, instruction.memory_index()].map(place);
+                // The compiler chooses between this, `add`, `inc` and `dec`.
+                if base != Register::RIP && ![1, u64::MAX].contains(&offset) {
+                    number = offset;
+                }
+            }
+            OpKind::Memory if base == Register::RSP => {
+                let second = (mnemonic == Movups).then_some(offset.wrapping_add(8));
+                places = [Some(offset), second].map(|slot| slot.map(Place::Slot));
+            }
+            OpKind::Memory => {
+                pointer = place(base).map(|base| (base, offset));
+                action = match (is_read && mnemonic != Xchg, is_written) {
+                    (true, true) => Action::Update,
+                    (false, true) => Action::Store,
+                    (_, false) => Action::Load,
+                };
+            }
+            // The compiler masks slices with such a shift, unless a check makes that needless.
+            _ if mnemonic == Sar => {}
+            _ => number = instruction.try_immediate(operand).unwrap_or(0),
+        }
+        reads.extend(places.into_iter().flatten().filter(|_| is_read));
+        writes.extend(places.into_iter().flatten().filter(|_| is_written));
+    }
+    let is_nil_check = mnemonic == Test && pointer.is_some() && number == 0;
+    action = match (flow, mnemonic) {
+        (FlowControl::Call | FlowControl::IndirectCall, _) => Action::Call,
+        (FlowControl::Return, _) => Action::Return,
+        (FlowControl::IndirectBranch, _) => Action::Switch,
+        (_, Cmp | Test) if !is_nil_check && instruction.memory_base() != Register::R14 => Action::Compare,
+        (_, Mov | Movups | Movsd | Movzx | Movsx | Movsxd)
+            if action == Action::Compute && !reads.is_empty() =>
+        {
+            Action::Copy
+        }
+        _ => action,
+    };
+    reads.extend((instruction.rflags_read() != 0).then_some(Place::Flags));
+    writes.extend((instruction.rflags_modified() != 0).then_some(Place::Flags));
+    Operation {
+        bytes: instruction.ip() as usize..instruction.next_ip() as usize,
+        action,
+        reads,
+        writes,
+        pointer,
+        number,
+        jump: branch(instruction).filter(|_| action != Action::Call).map(|to| to as usize),
+        falls_through: action == Action::Call
+            || matches!(flow, FlowControl::Next | FlowControl::ConditionalBranch),
+    }
+}

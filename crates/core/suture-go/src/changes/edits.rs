@@ -1,0 +1,57 @@
+//! The changed functions in both builds, and the symbols that the hooks of the patch use.
+
+use std::collections::BTreeSet;
+
+use suture_delta::go::OldCode;
+
+use super::pairs::Pairs;
+use crate::analysis::{Analysis, Output, reach};
+use crate::link_map::{Id, Kind};
+use crate::names;
+
+/// A changed function. Each array has the old build first.
+pub(super) struct Edit<'d> {
+    pub(super) ids: [Id; 2],
+    pub(super) outputs: [Vec<Output<'d>>; 2],
+    /// Whether old callers reach the new code.
+    pub(super) is_replaced: bool,
+}
+
+pub(super) struct Edits<'p, 'd> {
+    pub(super) pairs: &'p Pairs<'p, 'd>,
+    pub(super) sides: [Analysis<'p, 'd>; 2],
+    pub(super) all: Vec<Edit<'d>>,
+    /// The functions and variables that hooks use when the patch is applied.
+    pub(super) hooked: BTreeSet<&'d str>,
+}
+
+impl<'p, 'd> Edits<'p, 'd> {
+    pub(super) fn find(pairs: &'p Pairs<'p, 'd>, old_code: &[(Id, OldCode)], hooks: [Option<Id>; 4]) -> Self {
+        let (sides, replaced) = ([pairs.old, pairs.new].map(Analysis::new), pairs.replaced());
+        let edit = |before: Id| {
+            let symbol = pairs.old.symbol(before);
+            let successor = replaced.iter().find(|(old, ..)| *old == before).map(|(_, after, _)| *after);
+            // A closure without a partner is compared with the one that has its number.
+            let numbered = || {
+                let mut all = pairs.new.symbols().take_while(|_| !symbol.is_named);
+                all.find(|(_, other)| other.kind == Kind::Function && other.name == symbol.name)
+                    .map(|(id, _)| id)
+            };
+            let ids = [before, successor.or_else(|| pairs.new.namesake(symbol)).or_else(numbered)?];
+            Some(Edit {
+                ids,
+                outputs: [0, 1].map(|side| sides[side].outputs(ids[side])),
+                is_replaced: successor.is_some(),
+            })
+        };
+        let all = old_code.iter().filter_map(|(id, _)| edit(*id)).collect();
+        let (new, applying) = (&sides[1], || hooks[..2].iter().flatten().copied());
+        let used = reach(applying(), usize::MAX, |id| {
+            let is_followed =
+                new.is_function(id) && (!names::is_standard(new.name(id)) || pairs.old_of(id).is_none());
+            new.targets(id).filter(move |_| is_followed)
+        });
+        let hooked = used.into_iter().map(|id| new.name(id)).collect();
+        Self { pairs, sides, all, hooked }
+    }
+}

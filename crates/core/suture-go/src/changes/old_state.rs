@@ -1,0 +1,146 @@
+//! Finds the changed functions that a process has already run, and whose results are still in use.
+
+use suture_delta::go::OldCode;
+use suture_delta::report::AlreadyRun;
+
+use super::edits::{Edit, Edits};
+use crate::analysis::{Analysis, Change, Input, Keeper, Output, Root, Search, Sink, reach};
+use crate::link_map::{Id, Kind};
+use crate::names;
+
+/// Functions of the standard library that prepare an object once, with the packages that do the work.
+const PREPARERS: [(&str, &str, &str); 3] = [
+    ("html/template.escapeTemplate", "html/template", "runs only at the first use of a template"),
+    ("text/template/parse.(*Tree).Parse", "text/template/parse", "runs when a template is parsed"),
+    ("regexp.compile", "regexp", "runs when a pattern is compiled"),
+];
+
+pub(super) fn find(
+    edits: &Edits<'_, '_>,
+    old_code: &[(Id, OldCode)],
+    overwritten: &[(Id, Id)],
+) -> Vec<AlreadyRun> {
+    let old = &edits.sides[0];
+    let counted: Vec<Id> =
+        old_code.iter().filter(|(_, code)| code.closure_size > 0).map(|(id, _)| *id).collect();
+    let mut found: Vec<_> =
+        edits.all.iter().filter_map(|edit| Some((edit.ids[0], why(edits, edit, &counted)?))).collect();
+    for (variable, _) in overwritten {
+        let is_early =
+            |site: &(Id, usize)| old.runs_at(*site).only_once().is_some() && !is_repaired(edits, site.0);
+        let why = format!("has used {} at startup", old.name(*variable));
+        found.extend(old.sites(*variable).into_iter().find(is_early).map(|(function, _)| (function, why)));
+    }
+    found.into_iter().map(|(id, why)| AlreadyRun { function: old.name(id).to_owned(), why }).collect()
+}
+
+fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<String> {
+    let ([old, new], [before, after]) = (&edits.sides, edit.ids);
+    let runs = old.runs(before);
+    let mut keepers: Vec<_> = Search::keepers(old, before, &outdated(old, edit, counted))
+        .into_iter()
+        .map(|keeper| (old, keeper))
+        .collect();
+    if !runs.roots.is_empty() || old.is_guarded(before) {
+        let is_added = |output: &&Output<'_>| {
+            !matches!(output.sink, Sink::Result(_))
+                && !output.is_among(&edit.outputs[0])
+                && !is_counter(output)
+        };
+        let added: Vec<_> =
+            edit.outputs[1].iter().filter(is_added).map(|output| (output, Change::Computed)).collect();
+        let is_live =
+            |keeper: &Keeper| matches!(keeper, Keeper::Variable(id) if edits.pairs.old_of(*id).is_some());
+        keepers.extend(
+            Search::keepers(new, after, &added).into_iter().filter(is_live).map(|keeper| (new, keeper)),
+        );
+    }
+    let is_kept = !keepers.is_empty();
+    keepers.retain(
+        |(side, keeper)| !matches!(keeper, Keeper::Variable(id) if edits.hooked.contains(side.name(*id))),
+    );
+    if keepers.is_empty() && (is_kept || is_repaired(edits, before)) {
+        return None;
+    }
+    // The process shows whether a goroutine is still in its loop.
+    let is_loop = || old.is_goroutine(before) && !old.serving(before).is_empty();
+    Some(match (runs.only_once().filter(|_| !is_loop()), keepers.first()) {
+        (Some(Root::Startup), _) => "runs only at startup".to_owned(),
+        (Some(Root::Once(_)), _) => "runs only once, under a sync.Once".to_owned(),
+        (_, Some((_, Keeper::Pool(_)))) => "makes values that a sync.Pool keeps".to_owned(),
+        (_, Some((side, Keeper::Variable(id) | Keeper::Function(id)))) => {
+            format!("makes values that {} keeps", side.name(*id))
+        }
+        (None, None) => prepares(old, before)?.to_owned(),
+    })
+}
+
+/// Whether a hook calls a function again, or uses one of its variables.
+fn is_repaired(edits: &Edits<'_, '_>, function: Id) -> bool {
+    let old = &edits.sides[0];
+    let is_state = |id: &Id| {
+        old.is_variable(*id) && !names::is_standard(old.name(*id)) && !old.type_of(*id).ends_with("Mutex")
+    };
+    let successor = edits.all.iter().filter(|edit| edit.ids[0] == function).map(|edit| edit.ids[1]);
+    let new = &edits.sides[1];
+    let added = successor
+        .flat_map(|id| new.targets(id))
+        .filter(|id| new.is_variable(*id) && edits.pairs.old_of(*id).is_none());
+    let known = old.targets(function).filter(is_state).chain([function]).map(|id| old.name(id));
+    known.chain(added.map(|id| new.name(id))).any(|name| edits.hooked.contains(name))
+}
+
+/// The outputs of the old function that the new one may not have made. The process shows the closures in `counted`.
+fn outdated<'e, 'd>(
+    old: &Analysis<'_, 'd>,
+    edit: &'e Edit<'d>,
+    counted: &[Id],
+) -> Vec<(&'e Output<'d>, Change)> {
+    let (function, [before, after]) = (edit.ids[0], &edit.outputs);
+    let signature = old.program.facts.signature(old.program.symbol(function).address);
+    let can_fail = signature.iter().any(|parameter| parameter.is_result && parameter.kind == "error");
+    let change = |output: &Output<'d>| match output.sink {
+        _ if output.functions.iter().any(|id| counted.contains(id)) || is_counter(output) => None,
+        Sink::Result(_) if output.is_among(after) => {
+            Some(if can_fail { Change::Checked } else { Change::Chosen })
+        }
+        _ if output.is_among(after) => None,
+        Sink::Argument(..) if after.iter().all(|other| other.sink != output.sink) => None,
+        Sink::Field(_) if !is_setting(old, function, output) => None,
+        _ => Some(Change::Computed),
+    };
+    before.iter().filter_map(|output| Some((output, change(output)?))).collect()
+}
+
+fn is_counter(output: &Output<'_>) -> bool {
+    matches!(output.sink, Sink::Variable(name) if output.inputs.contains(&Input::Symbol(name)))
+}
+
+/// Whether a store puts a new object, a constant or an entry of a map somewhere. Other stores advance a parser or append to a log.
+///
+/// A store into a new object is no setting, since the outputs with that object describe it.
+fn is_setting(old: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
+    let body = old.body(function);
+    let step = &body.steps[output.at];
+    let origins = |place| body.origins(output.at, place).into_iter().filter_map(|(origin, _)| origin);
+    let owners: Vec<_> = step.pointer.into_iter().flat_map(|(base, _)| origins(base)).collect();
+    let is_in = |start: &str| owners.iter().any(|at| body.callee(*at).starts_with(start));
+    let is_made = step.reads.iter().flat_map(|place| origins(*place)).any(|at| {
+        body.allocates(at)
+            || !body.callee(at).is_empty()
+                && !names::is_runtime(body.callee(at))
+                && !body.steps[at].writes.is_empty()
+    });
+    let is_constant = output.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)));
+    !owners.iter().any(|at| body.allocates(*at))
+        && (is_made || is_in("runtime.mapassign") || is_constant && !is_in("runtime.growslice"))
+}
+
+fn prepares(old: &Analysis<'_, '_>, function: Id) -> Option<&'static str> {
+    let (first, package, why) =
+        PREPARERS.iter().find(|(_, package, _)| old.name(function).starts_with(package))?;
+    let is_inside =
+        |id: &Id| old.name(*id).starts_with(package) && old.program.symbol(*id).kind != Kind::Type;
+    let all = reach(old.program.find(first, false), usize::MAX, |id| old.targets(id).filter(is_inside));
+    all.contains(&function).then_some(why)
+}
