@@ -10,6 +10,7 @@ mod exports;
 mod instrumented;
 mod layouts;
 pub(crate) mod never_returns;
+mod old_state;
 pub(crate) mod preconditions;
 mod stale_pointers;
 mod transient;
@@ -113,6 +114,10 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     let never_returns = never_returns::compare(&same, &work.changed);
     refusals.extend(never_returns.refusals);
     report.notes.extend(never_returns.notes);
+    if refusals.is_empty() {
+        let found = old_state::compare(&same, &mut work.changed, &overwritten, options);
+        (report.already_run, refusals) = (found.already_run, found.refusals);
+    }
     let base = if options.below.is_empty() || !refusals.is_empty() {
         BasePatches::default()
     } else {

@@ -79,4 +79,9 @@ fn a_stored_update_its_bundle_and_a_delta_of_schema_9_open() {
     let delta: serde_json::Value =
         serde_json::from_str(&done(&here, &["--json", "inspect", "go-leaf.delta"])).unwrap();
     assert!(delta["meta"]["schema"] == 12 && delta["meta"]["go"]["runtime"]["scheduler"].is_object());
+    let shown = done(&here, &["inspect", "startup.delta"]);
+    assert!(
+        shown.contains("will not be protected") && shown.contains("set_up runs only at startup"),
+        "{shown}"
+    );
 }

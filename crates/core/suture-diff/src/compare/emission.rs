@@ -159,7 +159,7 @@ fn hooks(emitter: &mut Emitter<'_, '_, '_, '_>) -> Hooks {
 }
 
 /// The new function with this name.
-fn hook(same: &Same<'_, '_, '_>, name: &str) -> Option<EntityId> {
+pub(super) fn hook(same: &Same<'_, '_, '_>, name: &str) -> Option<EntityId> {
     let found = (0..).zip(&same.new.entities).find(|(_, entity)| entity.names.contains(&name));
     found.map(|(id, _)| id).filter(|id| same.pairs.old_of(*id).is_none())
 }

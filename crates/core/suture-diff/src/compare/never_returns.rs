@@ -11,7 +11,7 @@ use crate::referent::{self, Meaning};
 use crate::side::EntityId;
 use suture_delta::refusal::{Refusal, RefusalCode};
 
-pub(crate) use lasting::{Lasting, Stay};
+pub(crate) use lasting::{Lasting, Stay, first_functions};
 
 /// What helps against a future that is inlined into its `block_on`.
 pub(crate) const SPAWN: &str = "spawn the future as a task, and await that: a suspended task is on no stack";

@@ -19,7 +19,7 @@ use crate::types::LayoutChange;
 use crate::types::holders::{self, Dealing, Dealings, Holders, OnStacks};
 
 /// Why an unchanged function is replaced.
-const OWNS: &str = "it holds a value whose layout changes";
+pub(super) const OWNS: &str = "it holds a value whose layout changes";
 
 /// The crates that come compiled with the toolchain, partly without debug information.
 const TOOLCHAIN: &str = "__rustc addr2line adler2 alloc compiler_builtins core gimli hashbrown memchr miniz_oxide object \

@@ -197,7 +197,7 @@ impl BlockOn<'_, '_, '_, '_> {
 }
 
 /// `main`, and the Rust `main` that it refers to. Empty for a library.
-fn first_functions(side: &Side<'_, '_>) -> Vec<EntityId> {
+pub(crate) fn first_functions(side: &Side<'_, '_>) -> Vec<EntityId> {
     let is_main = |id: &EntityId| {
         side.entity(*id).kind == EntityKind::Function && side.entity(*id).names.contains(&"main")
     };

@@ -1,0 +1,199 @@
+//! Writes generated services in C.
+
+use std::path::Path;
+use std::process::Command;
+
+use super::service::{Gate, Language, Service, Shape, Storage};
+use crate::support::{FLAGS, compilation, run};
+
+pub(super) struct C;
+
+const COMPILERS: [&str; 6] = [
+    "gcc -O2",
+    "gcc -O0",
+    "gcc -O3 -no-pie -fno-pie",
+    "gcc -O2 -fno-plt -fstack-protector-all",
+    "clang -O2",
+    "clang -O0",
+];
+const HEAD: &str = "#include <pthread.h>\n#include <stdio.h>\n#include <stdlib.h>\n#define APART __attribute__((weak, noinline))\nlong served;\n";
+
+impl Language for C {
+    fn build(&self, service: &Service, is_fixed: bool, directory: &Path) -> String {
+        let each = |text: &dyn Fn(usize) -> String| -> String {
+            (0..service.gates.len()).map(|number| text(number).replace('@', &format!("_{number}"))).collect()
+        };
+        let gates = each(&|number| source(&service.gates[number], is_fixed && number == 0));
+        let starts = each(&|_| "allocate@(); start@();".to_owned());
+        let cases = each(&|number| format!("case {number}: if (n) n = admits@(n); else open@(); break;"));
+        let main = format!(
+            "int main(void) {{ long gate, n; {starts}\nwhile (scanf(\"%ld %ld\", &gate, &n) == 2) {{\n\
+             switch (gate) {{ {cases} }} served++; printf(\"%ld\\n\", n); fflush(stdout); }} }}\n"
+        );
+        let (path, name) = (directory.join("service.c"), if is_fixed { "new" } else { "old" });
+        std::fs::write(&path, [HEAD, &gates, &main].concat()).unwrap();
+        let compiler = COMPILERS[service.variant % COMPILERS.len()];
+        run(compilation(compiler, &directory.join(name), &path).args(FLAGS).arg("-pthread"));
+        name.to_owned()
+    }
+
+    fn start(&self, build: &Path) -> Command {
+        Command::new(build)
+    }
+
+    fn choices(&self, service: &Service) -> &[&str] {
+        if service.fixed().shape == Shape::NewMember {
+            &["--type", "object_0=compatible: it is padding"]
+        } else {
+            &[]
+        }
+    }
+}
+
+/// The code of a gate. `@` stands for its number.
+fn source(gate: &Gate, is_fixed: bool) -> String {
+    let [declarations, start, open, admits] = template(gate.shape);
+    let (variable, allocate, kept) = match gate.storage {
+        Storage::Scalar => ("long kept@;", "", "kept@"),
+        Storage::Member => ("struct { long id, limit; } kept@;", "", "kept@.limit"),
+        Storage::Heap => ("struct { long id, limit; } *kept@;", "kept@ = calloc(1, 16);", "kept@->limit"),
+    };
+    let (mut limit, mut lines) = ("«LAX¦STRICT»".to_owned(), vec![variable.to_owned()]);
+    for level in (0..gate.depth).filter(|_| template(gate.shape).concat().contains("LIMIT")) {
+        lines.push(format!("HELPER long limit{level}@(void) {{ return {limit}; }}"));
+        limit = format!("limit{level}@()");
+    }
+    lines.push(format!(
+        "{declarations}\nAPART void allocate@(void) {{ {allocate} }}\nAPART void start@(void) {{ served++; {start} }}\n\
+         APART void open@(void) {{ served++; {open} }}\nAPART long admits@(long n) {{ {admits} }}\n"
+    ));
+    let words = [
+        ("LIMIT", limit.as_str()),
+        ("CHECK", "«¦if (n > STRICT) return 0;»"),
+        ("KEPT", kept),
+        ("HELPER", if gate.inlines { "static" } else { "APART" }),
+        ("LAX", &gate.lax.to_string()),
+        ("STRICT", &gate.strict.to_string()),
+    ];
+    let text = words.iter().fold(lines.join("\n"), |text, (word, meaning)| text.replace(word, meaning));
+    text.split(['«', '»'])
+        .map(|part| part.split_once('¦').map_or(part, |(old, new)| if is_fixed { new } else { old }))
+        .collect()
+}
+
+/// Declarations, startup code, the opening of a session, and the answer. `«old¦new»` is an edit.
+#[expect(clippy::too_many_lines, reason = "it is a table")]
+fn template(shape: Shape) -> [&'static str; 4] {
+    const OBJECT: &str = "struct object@ { long id, limit; } *session@;
+        HELPER struct object@ *make@(void) { struct object@ *made = malloc(sizeof *made); made->limit = LIMIT; return made; }";
+    const SET: &str = "KEPT = LIMIT;";
+    const ASK: &str = "return n <= KEPT;";
+    const SET_NEW: &str = "«¦set@();»";
+    const ASK_NEW: &str = "return n <= «LAX¦*added@»;";
+    const ASK_ROLE: &str = "if (KEPT == ADMIN@) return 1; CHECK return n <= LAX;";
+    match shape {
+        Shape::RequestLimit => ["", "", "", "return n <= LIMIT;"],
+        Shape::RequestObject => [
+            OBJECT,
+            "",
+            "",
+            "struct object@ *request = make@(); n = n <= request->limit; free(request); return n;",
+        ],
+        Shape::SharedParser => [
+            "APART long valid@(long n) { CHECK return n <= LAX; }",
+            "if (!valid@(1)) abort();",
+            "",
+            "return valid@(n);",
+        ],
+        Shape::HandlerCheck => [
+            "long (*route@)(long); HELPER long page@(long n) { CHECK return n <= LAX; }",
+            "route@ = page@;",
+            "",
+            "return route@(n);",
+        ],
+        Shape::CheckBesideLazy => ["", "", "", "if (!KEPT) KEPT = LAX; CHECK return n <= KEPT;"],
+        Shape::NewLazyVariable => [
+            "«¦long *added@;»",
+            "",
+            "",
+            "«¦if (!added@) { added@ = malloc(8); *added@ = STRICT; }» return n <= «LAX¦*added@»;",
+        ],
+        Shape::StartupWithHook => {
+            ["«¦int suture_pre_apply(void) { KEPT = STRICT; return 0; }»", SET, "", ASK]
+        }
+        Shape::NewVariableWithHook => [
+            "«¦long *added@; HELPER void set@(void) { added@ = malloc(8); *added@ = STRICT; } int suture_pre_apply(void) { set@(); return 0; }»",
+            SET_NEW,
+            "",
+            ASK_NEW,
+        ],
+        Shape::Startup => ["", SET, "", ASK],
+        Shape::StartupWithUnrelatedHook => {
+            ["«¦int suture_pre_apply(void) { return fflush(stderr); }»", SET, "", ASK]
+        }
+        Shape::Reloadable => [
+            "HELPER void load@(void) { KEPT = LIMIT; }",
+            "load@();",
+            "",
+            "if (n < 0) load@(); return n <= KEPT;",
+        ],
+        Shape::Once => [
+            "pthread_once_t once@; HELPER void load@(void) { KEPT = LIMIT; }",
+            "",
+            "",
+            "pthread_once(&once@, load@); return n <= KEPT;",
+        ],
+        Shape::Lazy => [
+            "int ready@; HELPER void load@(void) { KEPT = LIMIT; ready@ = 1; }",
+            "",
+            "",
+            "if (!ready@) load@(); return n <= KEPT;",
+        ],
+        Shape::Cache => [
+            "long key@; HELPER long valid@(long n) { return n <= LIMIT; }",
+            "",
+            "",
+            "if (key@ != n) { KEPT = valid@(n); key@ = n; } return KEPT;",
+        ],
+        Shape::Registration => [
+            "long (*route@)(long); APART long lax@(long n) { return n <= LAX; } APART long strict@(long n) { return n <= STRICT; }",
+            "route@ = «lax@¦strict@»;",
+            "",
+            "return route@(n);",
+        ],
+        Shape::Session => [OBJECT, "", "session@ = make@();", "return n <= session@->limit;"],
+        Shape::NewMember => [
+            "struct object@ { int id; «¦int checks;» long limit; } *session@;",
+            "",
+            "session@ = calloc(1, sizeof *session@); session@->limit = LAX; «¦session@->checks = 1;»",
+            "«¦if (session@->checks)» CHECK return n <= session@->limit;",
+        ],
+        Shape::NewVariable => [
+            "«¦long *added@; HELPER void set@(void) { added@ = malloc(8); *added@ = STRICT; }»",
+            SET_NEW,
+            "",
+            ASK_NEW,
+        ],
+        Shape::LargerBuffer => [
+            "#include <string.h>\nchar *buffer@;",
+            "buffer@ = malloc(«64¦4000000»);",
+            "",
+            "memset(buffer@, 1, «64¦4000000»); CHECK return n <= LAX;",
+        ],
+        Shape::RenamedVariable => {
+            ["long «most@¦quota@»;", "", "«most@¦quota@» = LAX;", "CHECK return n <= «most@¦quota@»;"]
+        }
+        Shape::VariableIntoStructure => [
+            "«long most@¦struct { long most, used; } quota@»;",
+            "",
+            "«most@¦quota@.most» = LAX;",
+            "CHECK return n <= «most@¦quota@.most»;",
+        ],
+        Shape::RenumberedEnum => {
+            ["enum { NONE@, «¦BANNED@,» ADMIN@, GUEST@ };", "", "KEPT = GUEST@;", ASK_ROLE]
+        }
+        Shape::RenumberedConstants => {
+            ["#define ADMIN@ «1¦2»\n#define GUEST@ «2¦3»", "", "KEPT = GUEST@;", ASK_ROLE]
+        }
+    }
+}

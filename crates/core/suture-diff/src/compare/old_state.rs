@@ -1,0 +1,155 @@
+//! Checks a change against the state that old code has built in a running process.
+//!
+//! - Results of old code that stay in use leave the process unprotected (`results`).
+//! - A variable that new code would misread refuses the change (`variables`).
+//! - A caller between two functions that depend on each other is waited for (`coupled`).
+
+mod coupled;
+mod graph;
+mod index;
+mod kept;
+mod lazy;
+mod library;
+mod outputs;
+mod phases;
+mod program;
+mod results;
+mod values;
+mod variables;
+
+use std::collections::BTreeSet;
+
+use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_delta::report::AlreadyRun;
+
+use super::emission::hook;
+use super::never_returns::Lasting;
+use crate::equivalence::{Changed, Same};
+use crate::options::{Options, decision};
+use crate::side::EntityId;
+use crate::{data, names};
+use outputs::Version;
+use phases::Phases;
+use program::Program;
+use results::{Change, Stale};
+
+/// Why an unchanged function is replaced.
+const BETWEEN: &str = "it calls functions that must change together";
+
+#[derive(Default)]
+pub(super) struct OldState {
+    pub(super) already_run: Vec<AlreadyRun>,
+    pub(super) refusals: Vec<Refusal>,
+}
+
+/// Examines the changed functions and the overwritten objects, and adds the callers to wait for to `changed`.
+pub(super) fn compare(
+    same: &Same<'_, '_, '_>,
+    changed: &mut Vec<Changed>,
+    overwritten: &[(EntityId, EntityId)],
+    options: &Options,
+) -> OldState {
+    let mut found = OldState::default();
+    if changed.is_empty() && overwritten.is_empty() {
+        return found;
+    }
+    let (old, new) = (Program::new(same.old, same.debug.old), Program::new(same.new, same.debug.new));
+    let (phases, to_old) = (Phases::new(&old, &|_| true), |id| same.pairs.old_of(id));
+    let versions = |(before, after, _): &Changed| Change {
+        phases: &phases,
+        old: Version { program: &old, function: *before, to_old: &Some },
+        new: Version { program: &new, function: *after, to_old: &to_old },
+    };
+    let edits: Vec<_> =
+        changed.iter().filter(|(.., why)| *why != super::transient::OWNS).map(versions).collect();
+    let hooked = reached_by(same, &new, &["suture_pre_apply", "suture_post_apply"]);
+    let touched: BTreeSet<_> = hooked.iter().filter_map(|id| to_old(*id)).collect();
+    let is_repaired = |id: EntityId, Stale { variables, .. }: &Stale| {
+        let is_added =
+            |used: EntityId| new.is_variable(used) && to_old(used).is_none() && hooked.contains(&used);
+        let sets_added = |now| new.index().below(vec![now]).into_iter().any(is_added);
+        touched.contains(&id)
+            || !hooked.is_empty() && same.pairs.new_of(id).is_some_and(sets_added)
+            || !variables.is_disjoint(&touched)
+            || variables.is_empty() && touched.iter().any(|id| old.is_variable(*id))
+    };
+    let functions =
+        edits.iter().map(|edit| (edit.old.function, edit.stale(!options.compatible_types.is_empty())));
+    let objects = overwritten.iter().map(|(id, _)| (*id, results::copied(&phases, *id)));
+    for (id, stale) in functions.chain(objects) {
+        let stale = stale.filter(|stale| !is_repaired(id, stale));
+        let maker = edits.iter().find(|edit| stale.is_some() && edit.old.function == id);
+        found.refusals.extend(maker.and_then(|maker| variables::outgrown(maker, &edits)));
+        found.already_run.extend(stale.map(|stale| AlreadyRun { function: old.name(id), why: stale.why }));
+    }
+    let suspending = old.index().above(old.users_of(&library::switches_stacks), &|_| true);
+    found.already_run.extend(edits.iter().filter(|edit| suspending.contains(&edit.old.function)).map(
+        |edit| AlreadyRun {
+            function: old.name(edit.old.function),
+            why: "may be suspended in a coroutine, which resumes in the old code".to_owned(),
+        },
+    ));
+    found.refusals.extend(new_variables(same, &old, &new, options));
+    for id in variables::renumbered(&edits).difference(&touched) {
+        let entity = same.old.entity(*id);
+        let message = "new code stores other numbers in it and tests it for other numbers, so its live value would change its meaning";
+        let help = format!(
+            "keep the old numbers, or convert it in a suture_pre_apply hook, or say --data {}=keep if its value stays right",
+            entity.name
+        );
+        if decision(options, entity).is_none() {
+            found.refusals.push(data::refusal(RefusalCode::TypeLayoutChanged, entity, message, &help));
+        }
+    }
+    let lasting = Lasting::new(same.old);
+    match coupled::callers(&old, &edits, &|id| lasting.why(id).is_some()) {
+        Ok(callers) => {
+            changed.extend(callers.into_iter().filter_map(|id| Some((id, same.pairs.new_of(id)?, BETWEEN))));
+        }
+        Err(refusal) => found.refusals.push(refusal),
+    }
+    changed.sort_by_key(|(_, id, _)| *id);
+    changed.dedup_by_key(|(_, id, _)| *id);
+    found
+}
+
+/// The functions and objects of the new build that these hooks refer to, directly or indirectly.
+fn reached_by(same: &Same<'_, '_, '_>, new: &Program<'_, '_>, hooks: &[&str]) -> BTreeSet<EntityId> {
+    let hooks: Vec<_> = hooks.iter().filter_map(|name| hook(same, name)).collect();
+    if hooks.is_empty() { BTreeSet::new() } else { new.index().below(hooks) }
+}
+
+fn new_variables<'d>(
+    same: &Same<'_, '_, 'd>,
+    old: &Program<'_, 'd>,
+    new: &Program<'_, 'd>,
+    options: &Options,
+) -> Vec<Refusal> {
+    let is_live = |id| same.pairs.old_of(id).is_some();
+    let phases = Phases::new(new, &is_live);
+    // New code may run before a `suture_post_apply` hook does.
+    let prepared = reached_by(same, new, &["suture_pre_apply"]);
+    let of_base = || options.below.iter().flat_map(|base| &base.delta.meta.report.data);
+    let added = (0..).zip(&same.new.entities).filter(|(id, entity)| {
+        new.is_variable(*id)
+            && !is_live(*id)
+            && !prepared.contains(id)
+            && !is_generated(entity.name)
+            && decision(options, entity).is_none()
+            && !of_base().any(|object| object.symbol == entity.name)
+    });
+    added
+        .filter_map(|(id, _)| {
+            variables::unset(&phases, same.pairs, id)
+                .or_else(|| variables::replacing(old, new, same.pairs, id))
+        })
+        .collect()
+}
+
+/// Whether a compiler or a logging macro has made the variable. It then holds no state of the program.
+fn is_generated(name: &str) -> bool {
+    names::is_guard(name)
+        || names::is_of_class(name)
+        || name.starts_with("DW.ref.")
+        || name.contains("CALLSITE")
+}

@@ -1,0 +1,124 @@
+//! Finds unchanged callers that must not call the old version of one function and the new version of another.
+
+use std::collections::BTreeSet;
+
+use suture_delta::refusal::{Refusal, RefusalCode};
+
+use super::library;
+use super::outputs::{Constant, Version};
+use super::program::{Program, Wait};
+use super::results::Change;
+use super::values::Source;
+use crate::data;
+use crate::side::EntityId;
+
+/// The work that one version of a function does and another function may rely on.
+#[derive(Default)]
+struct Duties {
+    /// The locks that it takes without releasing them, or releases without taking them.
+    locks: BTreeSet<(String, BTreeSet<Constant>)>,
+    /// The functions that it calls and the constants that it compares with.
+    steps: BTreeSet<Constant>,
+    /// The variables that only its build has, and that it writes.
+    added: BTreeSet<EntityId>,
+}
+
+impl Duties {
+    fn of(version: Version<'_, '_>) -> Self {
+        let Version { program, function, .. } = version;
+        let (values, mut duties, mut locks) = (program.values(function), Self::default(), Vec::new());
+        for (site, call) in &values.calls {
+            duties.steps.insert(Constant::Named(version.callee(*site)));
+            let takes = library::locks(program.callee(function, *site));
+            locks.extend(
+                takes.map(|takes| (takes, version.callee(*site), version.passed(&call.arguments[..1]))),
+            );
+        }
+        let unpaired = locks.iter().filter(|(takes, _, lock)| {
+            !locks.iter().any(|(other, _, same)| {
+                other != takes && (same == lock || same.is_empty() || lock.is_empty())
+            })
+        });
+        duties.locks = unpaired.map(|(_, name, lock)| (name.clone(), lock.clone())).collect();
+        let bounds = values.tests.values().flatten().filter(|source| matches!(source, Source::Number(2..)));
+        duties.steps.extend(bounds.map(|source| Constant::Plain(*source)));
+        for store in &values.stores {
+            duties.added.extend(
+                store.places().filter(|place| version.old_place(*place).is_none()).map(|place| place.0),
+            );
+        }
+        duties
+    }
+}
+
+/// The callers to wait for, in the old build. Fails if a lock changes and no caller can be waited for.
+pub(super) fn callers(
+    program: &Program<'_, '_>,
+    changes: &[Change<'_, '_>],
+    lasts: &dyn Fn(EntityId) -> bool,
+) -> Result<BTreeSet<EntityId>, Refusal> {
+    let duties: Vec<_> = changes
+        .iter()
+        .map(|change| (change.old.function, Duties::of(change.old), Duties::of(change.new)))
+        .collect();
+    let (index, mut found) = (program.index(), BTreeSet::new());
+    for (first, first_was, first_is) in &duties {
+        let (mut has_partner, mut has_caller) = (false, false);
+        for (second, second_was, second_is) in duties.iter().filter(|(second, ..)| second != first) {
+            if first_was.locks != first_is.locks && second_was.locks != second_is.locks {
+                let [a, b] = [first, second].map(|function| index.above(vec![*function], &|_| true));
+                let leads = |caller, to: &BTreeSet<EntityId>, not: &BTreeSet<EntityId>| {
+                    index.used_by(caller).any(|id| to.contains(&id) && !not.contains(&id))
+                };
+                let common: Vec<_> = a
+                    .intersection(&b)
+                    .copied()
+                    .filter(|id| leads(*id, &a, &b) && leads(*id, &b, &a))
+                    .collect();
+                has_partner = true;
+                has_caller |= a.contains(second) || b.contains(first) || !common.is_empty();
+                if common.iter().any(|caller| lasts(*caller)) {
+                    return Err(held_lock(program, *first));
+                }
+                found.extend(common);
+                continue;
+            }
+            let moves = |step| second_is.steps.contains(step) && !second_was.steps.contains(step);
+            if first_was.steps.difference(&first_is.steps).any(moves)
+                || !first_is.added.is_disjoint(&second_is.added)
+            {
+                let common =
+                    index.users(*first).filter(|caller| index.users(*second).any(|other| other == *caller));
+                found.extend(common.filter(|caller| {
+                    calls_both_in_one_request(program, *caller, [*first, *second]) && !lasts(*caller)
+                }));
+            }
+        }
+        if has_partner && (!has_caller || program.is_exported(*first)) {
+            return Err(held_lock(program, *first));
+        }
+    }
+    Ok(found)
+}
+
+fn calls_both_in_one_request(program: &Program<'_, '_>, caller: EntityId, functions: [EntityId; 2]) -> bool {
+    let graph = program.graph(caller);
+    let [first, second] = functions.map(|function| graph.calls_of(function));
+    let serves = |sites: &BTreeSet<_>| {
+        first.iter().chain(&second).any(|site| sites.contains(site))
+            && sites.iter().any(|site| program.waits(caller, *site, Wait::EventOrInput))
+    };
+    let precedes = |from: &[usize], to: &[usize]| {
+        from.iter().map(|site| graph.after(*site)).any(|after| to.iter().any(|site| after[*site]))
+    };
+    (precedes(&first, &second) || precedes(&second, &first)) && !program.loops(caller).iter().any(serves)
+}
+
+fn held_lock(program: &Program<'_, '_>, function: EntityId) -> Refusal {
+    data::refusal(
+        RefusalCode::NeverReturns,
+        program.side.entity(function),
+        "it changes a lock that is held between two calls, and the switch can't wait for their caller to return",
+        "take and release the lock within one function, or restart with the new build",
+    )
+}

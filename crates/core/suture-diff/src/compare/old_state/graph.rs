@@ -1,0 +1,188 @@
+//! The control flow graph of one function, with its jump tables resolved.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, Register};
+use petgraph::algo::kosaraju_scc;
+use petgraph::graph::DiGraph;
+
+use super::index::{Target, immediate_address, operand_address, target};
+use crate::fields::is_near_branch;
+use crate::side::{EntityId, EntityKind, Side};
+
+/// An instruction, by its position in [`Graph::code`].
+pub(super) type Site = usize;
+
+const CASES_MAX: u64 = 1024;
+
+pub(super) struct Graph<'d> {
+    pub(super) code: Vec<Instruction>,
+    pub(super) entry: Site,
+    pub(super) next: Vec<Vec<Site>>,
+    /// Calls and tail calls, with their targets if the code shows them.
+    pub(super) calls: BTreeMap<Site, Option<Target<'d>>>,
+    /// Returns and tail calls.
+    pub(super) exits: Vec<Site>,
+    /// The functions whose address it takes without calling it.
+    pub(super) taken: BTreeSet<Target<'d>>,
+}
+
+/// The instructions of a function and its fragments, by address.
+pub(super) fn decode(side: &Side<'_, '_>, function: EntityId) -> Vec<Instruction> {
+    let mut parts: Vec<_> = side.with_fragments(function).collect();
+    parts.sort_unstable();
+    let decoder = |part| {
+        Decoder::with_ip(
+            64,
+            side.bytes(part).unwrap_or_default(),
+            side.entity(part).address,
+            DecoderOptions::NONE,
+        )
+    };
+    parts.into_iter().flat_map(decoder).collect()
+}
+
+impl<'d> Graph<'d> {
+    /// `returns` says whether anything follows the call of a function.
+    pub(super) fn new(side: &Side<'_, 'd>, function: EntityId, returns: &dyn Fn(Target<'d>) -> bool) -> Self {
+        let mut code = decode(side, function);
+        if code.is_empty() {
+            code.push(Instruction::default());
+        }
+        let mut graph = Self {
+            code,
+            entry: 0,
+            next: Vec::new(),
+            calls: BTreeMap::new(),
+            exits: Vec::new(),
+            taken: BTreeSet::new(),
+        };
+        graph.entry = graph.at(side.entity(function).address).unwrap_or(0);
+        // Before a loop, a compiler loads the functions that it calls there into registers.
+        let (mut loaded, mut used) = (BTreeMap::new(), BTreeSet::new());
+        for site in 0..graph.code.len() {
+            let instruction = graph.code[site];
+            let named = || {
+                let address =
+                    immediate_address(side, &instruction).or_else(|| operand_address(side, &instruction))?;
+                target(side, address).filter(|found| !matches!(found, Target::Local(id) if side.entity(*id).kind == EntityKind::Object))
+            };
+            let flow = instruction.flow_control();
+            let mut next = match flow {
+                FlowControl::IndirectBranch => graph.cases(side, site),
+                FlowControl::Call => Vec::new(),
+                _ if is_near_branch(&instruction) => {
+                    Vec::from_iter(graph.at(instruction.near_branch_target()))
+                }
+                _ => Vec::new(),
+            };
+            let is_call = instruction.mnemonic() == Mnemonic::Call;
+            let mut continues = instruction.mnemonic() != Mnemonic::Jmp
+                && !matches!(flow, FlowControl::Return | FlowControl::Exception);
+            let register = instruction.op0_register().full_register();
+            if is_call
+                || next.is_empty() && (flow == FlowControl::IndirectBranch || is_near_branch(&instruction))
+            {
+                let in_register = loaded.get(&register).copied().flatten();
+                used.extend(in_register);
+                let callee = in_register.or_else(named);
+                graph.calls.insert(site, callee);
+                if is_call {
+                    continues = callee.is_none_or(returns);
+                } else {
+                    graph.exits.push(site);
+                }
+            } else if flow == FlowControl::Return {
+                graph.exits.push(site);
+            } else if matches!(instruction.mnemonic(), Mnemonic::Mov | Mnemonic::Lea) {
+                let function = named();
+                graph.taken.extend(function);
+                loaded.extend((register != Register::None).then_some((register, function)));
+            }
+            if continues && graph.code.get(site + 1).is_some_and(|after| after.ip() == instruction.next_ip())
+            {
+                next.push(site + 1);
+            }
+            graph.next.push(next);
+        }
+        graph.taken.retain(|function| !used.contains(function));
+        graph
+    }
+
+    fn at(&self, address: u64) -> Option<Site> {
+        self.code.binary_search_by_key(&address, Instruction::ip).ok()
+    }
+
+    /// The targets of an indirect jump, if it uses a table of addresses or of distances.
+    fn cases(&self, side: &Side<'_, '_>, position: Site) -> Vec<Site> {
+        let (jump, before) = (&self.code[position], &self.code[position.saturating_sub(1)]);
+        let read = |table: u64, width: u64| -> Vec<Site> {
+            let count =
+                side.next_boundary(table).map_or(CASES_MAX, |end| (end - table) / width).min(CASES_MAX);
+            let case = |number: u64| {
+                let entry = table.checked_add(number * width)?;
+                self.at(if width == 8 {
+                    side.build.read_u64(entry)?
+                } else {
+                    table.wrapping_add_signed(
+                        i32::from_le_bytes(side.build.read(entry, 4)?.try_into().ok()?).into(),
+                    )
+                })
+            };
+            (0..count).map_while(case).collect::<BTreeSet<_>>().into_iter().collect()
+        };
+        if let Some(indexed) = [jump, before].into_iter().find(|one| one.memory_index_scale() == 8) {
+            return read(indexed.memory_displacement64(), 8);
+        }
+        let is_sum =
+            |one: &&Instruction| one.mnemonic() == Mnemonic::Add && one.op0_register() == jump.op0_register();
+        let Some(sum) = self.code[..position].iter().rev().take(8).find(is_sum) else { return Vec::new() };
+        let loads_table = |one: &&Instruction| {
+            one.mnemonic() == Mnemonic::Lea
+                && one.is_ip_rel_memory_operand()
+                && [sum.op0_register(), sum.op1_register()].contains(&one.op0_register())
+        };
+        let tables = self.code[..position].iter().rev().chain(&self.code[position..]).filter(loads_table);
+        tables
+            .map(|load| read(load.ip_rel_memory_address(), 4))
+            .find(|cases| !cases.is_empty())
+            .unwrap_or_default()
+    }
+
+    pub(super) fn calls_of(&self, function: EntityId) -> Vec<Site> {
+        let calls = self.calls.iter().filter(|(_, callee)| **callee == Some(Target::Local(function)));
+        calls.map(|(site, _)| *site).collect()
+    }
+
+    /// For each instruction, whether `start` leads to it along the edges that `follows` accepts.
+    pub(super) fn reach(&self, start: Site, follows: &dyn Fn(Site, Site) -> bool) -> Vec<bool> {
+        let (mut reached, mut open) = (vec![false; self.code.len()], vec![start]);
+        while let Some(site) = open.pop() {
+            if !std::mem::replace(&mut reached[site], true) {
+                open.extend(self.next[site].iter().filter(|next| follows(site, **next)));
+            }
+        }
+        reached
+    }
+
+    pub(super) fn after(&self, start: Site) -> Vec<bool> {
+        self.reach(start, &|_, _| true)
+    }
+
+    /// Whether the function can return without executing an instruction.
+    pub(super) fn can_skip(&self, site: Site) -> bool {
+        let reached = self.reach(self.entry, &|from, _| from != site);
+        self.exits.iter().any(|exit| *exit != site && reached[*exit])
+    }
+
+    /// The outermost loops.
+    pub(super) fn loops(&self) -> Vec<BTreeSet<Site>> {
+        let edges =
+            self.next.iter().enumerate().flat_map(|(from, next)| next.iter().map(move |to| (from, *to)));
+        let cycles = kosaraju_scc(&DiGraph::<(), (), usize>::from_edges(edges)).into_iter();
+        cycles
+            .filter(|cycle| cycle.len() > 1)
+            .map(|cycle| cycle.iter().map(|node| node.index()).collect())
+            .collect()
+    }
+}

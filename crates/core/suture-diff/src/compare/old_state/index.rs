@@ -1,0 +1,172 @@
+//! Which function or object refers to which, in one build.
+
+use std::collections::{BTreeSet, HashMap};
+
+use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
+use suture_elf::relocations::kind;
+use suture_elf::{BuildKind, Slot};
+
+use crate::fields::{self, is_near_branch};
+use crate::referent::{self, Meaning};
+use crate::side::{EntityId, EntityKind, Side};
+
+/// A function or object that code names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Target<'d> {
+    Local(EntityId),
+    Imported(&'d str),
+}
+
+/// The references of a build. A fragment counts as its function.
+pub(super) struct Index<'d> {
+    /// Function and target, ascending.
+    forward: Vec<(EntityId, EntityId)>,
+    /// Target and function, ascending.
+    backward: Vec<(EntityId, EntityId)>,
+    /// Imported names, each with a function that uses it.
+    pub(super) imports: Vec<(&'d str, EntityId)>,
+    /// The addresses of the pointers to each function in data.
+    pointers: HashMap<EntityId, Vec<u64>>,
+}
+
+impl<'d> Index<'d> {
+    pub(super) fn new(side: &Side<'_, 'd>) -> Self {
+        let (mut forward, mut imports, mut known) = (Vec::new(), Vec::new(), HashMap::new());
+        let mut instruction = Instruction::default();
+        for (id, entity) in (0..).zip(&side.entities).filter(|(_, entity)| entity.kind != EntityKind::Object)
+        {
+            let (bytes, function) = (side.bytes(id).unwrap_or_default(), side.whole(id));
+            let mut decoder = Decoder::with_ip(64, bytes, entity.address, DecoderOptions::NONE);
+            while decoder.can_decode() {
+                decoder.decode_out(&mut instruction);
+                for address in [operand_address(side, &instruction), immediate_address(side, &instruction)] {
+                    let Some(address) = address else { continue };
+                    if address.wrapping_sub(entity.address) < entity.size {
+                        continue;
+                    }
+                    match *known.entry(address).or_insert_with(|| target(side, address)) {
+                        Some(Target::Local(to)) if to != function => forward.push((function, to)),
+                        Some(Target::Imported(name)) => imports.push((name, function)),
+                        _ => {}
+                    }
+                }
+            }
+        }
+        forward.sort_unstable();
+        forward.dedup();
+        let mut backward: Vec<_> = forward.iter().map(|(from, to)| (*to, *from)).collect();
+        backward.sort_unstable();
+        Self { forward, backward, imports, pointers: pointers(side) }
+    }
+
+    /// The functions that refer to a function or an object.
+    pub(super) fn users(&self, id: EntityId) -> impl Iterator<Item = EntityId> + '_ {
+        neighbours(&self.backward, id)
+    }
+
+    /// The functions and objects that a function refers to.
+    pub(super) fn used_by(&self, function: EntityId) -> impl Iterator<Item = EntityId> + '_ {
+        neighbours(&self.forward, function)
+    }
+
+    pub(super) fn pointers_to(&self, function: EntityId) -> &[u64] {
+        self.pointers.get(&function).map_or(&[], Vec::as_slice)
+    }
+
+    /// The functions, and all that they refer to directly or indirectly.
+    pub(super) fn below(&self, functions: Vec<EntityId>) -> BTreeSet<EntityId> {
+        closure(&self.forward, functions, &|_| true)
+    }
+
+    /// The functions and their direct and indirect users, as far as `passes` accepts them.
+    pub(super) fn above(
+        &self,
+        functions: Vec<EntityId>,
+        passes: &dyn Fn(EntityId) -> bool,
+    ) -> BTreeSet<EntityId> {
+        closure(&self.backward, functions, passes)
+    }
+}
+
+fn neighbours(edges: &[(EntityId, EntityId)], id: EntityId) -> impl Iterator<Item = EntityId> + '_ {
+    let first = edges.partition_point(|(from, _)| *from < id);
+    edges[first..].iter().take_while(move |(from, _)| *from == id).map(|(_, to)| *to)
+}
+
+fn closure(
+    edges: &[(EntityId, EntityId)],
+    mut open: Vec<EntityId>,
+    passes: &dyn Fn(EntityId) -> bool,
+) -> BTreeSet<EntityId> {
+    let mut found = BTreeSet::new();
+    while let Some(id) = open.pop() {
+        if !found.contains(&id) && passes(id) {
+            found.insert(id);
+            open.extend(neighbours(edges, id));
+        }
+    }
+    found
+}
+
+fn pointers(side: &Side<'_, '_>) -> HashMap<EntityId, Vec<u64>> {
+    let mut found: HashMap<EntityId, Vec<u64>> = HashMap::new();
+    for relocation in side.build.relocations().iter().filter(|relocation| relocation.kind == kind::ABS64) {
+        if side.build.section_at(relocation.address).is_some_and(|section| !section.is_code())
+            && let Some(address) = fields::pointer(side.build, relocation.address)
+            && let Some(id) = side.at(address)
+            && side.entity(id).kind == EntityKind::Function
+            && side.entity(id).address == address
+        {
+            found.entry(id).or_default().push(relocation.address);
+        }
+    }
+    found
+}
+
+/// Smaller numbers are no addresses, because Linux maps nothing there.
+const ADDRESS_MIN: u64 = 0x1_0000;
+
+fn fixed_address(side: &Side<'_, '_>, value: u64) -> Option<u64> {
+    let may_be = value >= ADDRESS_MIN && side.build.kind() == BuildKind::Executable;
+    (may_be && side.build.section_at(value).is_some()).then_some(value)
+}
+
+/// The address in the branch or memory operand of an instruction.
+pub(super) fn operand_address(side: &Side<'_, '_>, instruction: &Instruction) -> Option<u64> {
+    if is_near_branch(instruction) {
+        Some(instruction.near_branch_target())
+    } else if instruction.is_ip_rel_memory_operand() {
+        Some(instruction.ip_rel_memory_address())
+    } else {
+        fixed_address(side, instruction.memory_displacement64())
+    }
+}
+
+/// The address that an instruction of a position-dependent program has as its immediate.
+pub(super) fn immediate_address(side: &Side<'_, '_>, instruction: &Instruction) -> Option<u64> {
+    let is_wide =
+        matches!(instruction.op1_kind(), OpKind::Immediate32 | OpKind::Immediate32to64 | OpKind::Immediate64);
+    if is_wide && matches!(instruction.mnemonic(), Mnemonic::Mov | Mnemonic::Add | Mnemonic::Cmp) {
+        fixed_address(side, instruction.immediate(1))
+    } else {
+        None
+    }
+}
+
+/// The function or object at an address, or behind the stub or slot there.
+pub(super) fn target<'d>(side: &Side<'_, 'd>, address: u64) -> Option<Target<'d>> {
+    let meaning = if referent::is_slot(side, address) {
+        match side.build.slot(address) {
+            Some(Slot::Import(import, _)) => Meaning::Import(import, 0),
+            _ => referent::held(side, address)?,
+        }
+    } else {
+        referent::by_address(side, address)
+    };
+    match meaning {
+        Meaning::Entity(id, _) => Some(Target::Local(side.whole(id))),
+        Meaning::Chosen(resolver) => side.at(resolver).map(Target::Local),
+        Meaning::Import(import, _) => Some(Target::Imported(import.name)),
+        _ => None,
+    }
+}

@@ -1,0 +1,294 @@
+//! Follows a result of a changed function through its callers, to a place where it outlives them.
+
+use std::collections::BTreeSet;
+
+use super::graph::Site;
+use super::phases::{Paths, Phase, Phases};
+use super::program::{Program, Wait};
+use super::values::{Place, Source, Store};
+use crate::side::EntityId;
+
+/// How many callers, and how many callees, deep a value is followed.
+const CALLERS_MAX: u32 = 5;
+const CALLEES_MAX: u32 = 2;
+/// How far a slot may be from a changed member and still be copied with it, in bytes.
+const COPY_LEN: i64 = 16;
+
+/// How much is known of the difference that the fix makes to a value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Product {
+    /// It may differ for some inputs. It counts in a cache, or in a variable that early code sets.
+    Answer,
+    /// It is made of other constants. It also counts as a part of an object.
+    Setting,
+    /// It is a new object with other contents, and counts wherever it is kept.
+    Object,
+}
+
+/// How a value leaves a function.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Exit {
+    Result,
+    /// Through an argument, at an offset.
+    Argument(usize, i64),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Holder {
+    Variable(EntityId),
+    /// A function that uses it while it waits for more input.
+    Frame(EntityId),
+    /// Code that the build doesn't show.
+    Unknown,
+}
+
+pub(super) struct Search<'a, 'd> {
+    phases: &'a Phases<'a, 'd>,
+    program: &'a Program<'a, 'd>,
+    seen: BTreeSet<(EntityId, Exit, Product)>,
+    objects: BTreeSet<(EntityId, Site)>,
+}
+
+impl<'a, 'd> Search<'a, 'd> {
+    pub(super) fn new(phases: &'a Phases<'a, 'd>) -> Self {
+        Self { phases, program: phases.program, seen: BTreeSet::new(), objects: BTreeSet::new() }
+    }
+
+    /// The holder of the object that the call at `site` allocates.
+    pub(super) fn of_allocation(&mut self, function: EntityId, site: Site, depth: u32) -> Option<Holder> {
+        if !self.objects.insert((function, site)) {
+            return None;
+        }
+        self.within(function, site, &|source| *source == Source::Result(site), Product::Object, depth)
+    }
+
+    /// The holder of a value that a function passes to its callers.
+    pub(super) fn of_exit(
+        &mut self,
+        function: EntityId,
+        exit: Exit,
+        product: Product,
+        depth: u32,
+    ) -> Option<Holder> {
+        let program = self.program;
+        let depth_max = if product == Product::Answer { CALLEES_MAX } else { CALLERS_MAX };
+        if depth >= depth_max || !self.seen.insert((function, exit, product)) {
+            return None;
+        }
+        if product == Product::Object && program.is_exported(function)
+            || product != Product::Answer && self.phases.of(function, Paths::All) == Some(Phase::FirstUse)
+        {
+            return Some(Holder::Unknown);
+        }
+        for caller in program.index().users(function) {
+            for site in program.graph(caller).calls_of(function) {
+                let found = match exit {
+                    Exit::Result => self.within(
+                        caller,
+                        site,
+                        &|source| *source == Source::Result(site),
+                        product,
+                        depth + 1,
+                    ),
+                    Exit::Argument(number, offset) => {
+                        program.values(caller).calls.get(&site).and_then(|call| {
+                            self.behind(caller, site, (&call.arguments[number], offset), product, depth + 1)
+                        })
+                    }
+                };
+                if found.is_some() {
+                    return found;
+                }
+            }
+        }
+        None
+    }
+
+    /// The holder of a value that the instruction at `site` writes through a pointer.
+    fn behind(
+        &mut self,
+        function: EntityId,
+        site: Site,
+        (pointer, offset): (&[Source], i64),
+        product: Product,
+        depth: u32,
+    ) -> Option<Holder> {
+        let program = self.program;
+        if let Some((variable, _)) = self.variable(function, pointer) {
+            let is_index = |source: &Source| {
+                matches!(source, Source::Content(_) | Source::Argument(_) | Source::Result(_))
+            };
+            let is_element = pointer.iter().any(is_index)
+                && pointer.iter().any(|source| matches!(source, Source::Address((id, _)) if *id == variable));
+            let counts = product == Product::Object
+                || product == Product::Setting && is_element
+                || self.phases.at(function, site, Paths::Any).is_some();
+            if counts {
+                return Some(Holder::Variable(variable));
+            }
+        }
+        pointer.iter().filter(|_| product != Product::Answer).find_map(|source| match *source {
+            Source::Result(made) if program.allocates(function, made) => {
+                self.of_allocation(function, made, depth)
+            }
+            Source::Argument(number) => {
+                self.of_exit(function, Exit::Argument(number, offset), product, depth)
+            }
+            Source::InArgument(number) if product == Product::Object => {
+                self.of_exit(function, Exit::Argument(number, 0), product, depth)
+            }
+            Source::Frame(start) if self.objects.insert((function, site)) => {
+                let is_it = |source: &Source| match *source {
+                    Source::Frame(slot) => slot == start,
+                    Source::Slot(slot) => {
+                        slot >= start
+                            && (0..COPY_LEN).contains(&start.wrapping_add(offset).wrapping_sub(slot))
+                    }
+                    _ => false,
+                };
+                self.within(function, site, &is_it, product, depth)
+            }
+            _ => None,
+        })
+    }
+
+    /// The variable behind a pointer, also if a look-up in that variable has returned the pointer.
+    fn variable(&self, function: EntityId, pointer: &[Source]) -> Option<Place> {
+        let (program, values) = (self.program, self.program.values(function));
+        program.variable_behind(pointer).or_else(|| {
+            pointer.iter().find_map(|source| match source {
+                Source::Result(site) | Source::InResult(site) => program
+                    .variable_behind(&values.calls.get(site)?.arguments[0])
+                    .filter(|_| !program.allocates(function, *site)),
+                _ => None,
+            })
+        })
+    }
+
+    /// The holder of the value that a function gets at `origin`.
+    fn within(
+        &mut self,
+        function: EntityId,
+        origin: Site,
+        is_it: &dyn Fn(&Source) -> bool,
+        product: Product,
+        depth: u32,
+    ) -> Option<Holder> {
+        let program = self.program;
+        let (values, after) = (program.values(function), program.graph(function).after(origin));
+        for store in values.stores.iter().filter(|store| after[store.site] && store.value.iter().any(is_it)) {
+            if store.is_update() && product != Product::Object || self.is_cleared(function, store) {
+                continue;
+            }
+            let found = self.cache(function, origin, store);
+            let found = found
+                .or_else(|| self.behind(function, store.site, (&store.base, store.offset), product, depth));
+            if found.is_some() {
+                return found;
+            }
+        }
+        for (site, call) in values
+            .calls
+            .iter()
+            .filter(|(site, _)| product != Product::Answer && **site != origin && after[**site])
+        {
+            for number in (0..call.arguments.len()).filter(|number| call.arguments[*number].iter().any(is_it))
+            {
+                let serves = |sites: &BTreeSet<Site>| {
+                    sites.contains(site)
+                        && !sites.contains(&origin)
+                        && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
+                };
+                if program.loops(function).iter().any(serves)
+                    || program.callee(function, *site) == "pthread_create" && number == 3
+                    || self.phases.at(function, *site, Paths::All) == Some(Phase::Main)
+                        && program.waits(function, *site, Wait::EventOrInput)
+                {
+                    return Some(Holder::Frame(function));
+                }
+                let pointer = stored_by_call(program, function, *site, number, 0);
+                if let Some(found) = self.behind(function, *site, (&pointer, 0), product, depth) {
+                    return Some(found);
+                }
+            }
+        }
+        let is_returned = values.returned.iter().any(is_it) && program.has_result(function);
+        is_returned.then(|| self.of_exit(function, Exit::Result, product, depth))?
+    }
+
+    /// Whether the function always clears the variable again, as one for the current request.
+    fn is_cleared(&self, function: EntityId, store: &Store) -> bool {
+        let (graph, values) = (self.program.graph(function), self.program.values(function));
+        let clears = |other: &&Store| {
+            other.value == [Source::Number(0)] && (&other.base, other.offset) == (&store.base, store.offset)
+        };
+        let clearing: Vec<_> = values.stores.iter().filter(clears).map(|other| other.site).collect();
+        let reached = graph.reach(store.site, &|from, _| !clearing.contains(&from));
+        clearing.iter().any(|site| reached[*site]) && !graph.exits.iter().any(|exit| reached[*exit])
+    }
+
+    /// The variable of a store, if the function answers from there on a path that doesn't compute the value.
+    pub(super) fn cache(&self, function: EntityId, origin: Site, store: &Store) -> Option<Holder> {
+        let program = self.program;
+        let place = store.places().next().or_else(|| self.variable(function, &store.base))?;
+        let (graph, values) = (program.graph(function), program.values(function));
+        let is_cached = |source: &Source| {
+            !matches!(source, Source::Address(_)) && self.variable(function, &[*source]) == Some(place)
+        };
+        let before = graph.reach(graph.entry, &|from, _| from != origin);
+        let looks_up = |(site, tested): (&Site, &Vec<Source>)| {
+            before[*site] && self.variable(function, tested).is_some() && graph.after(*site)[origin]
+        };
+        let decides = |(site, tested): (&Site, &Vec<Source>)| {
+            before[*site] && tested.contains(&Source::Content(place)) && !graph.after(*site)[origin]
+        };
+        let answers = values.returned.iter().any(is_cached) && program.has_result(function)
+            || values.tests.iter().any(decides);
+        (answers && graph.can_skip(origin) && values.tests.iter().any(looks_up))
+            .then_some(Holder::Variable(place.0))
+    }
+}
+
+/// The pointers, as the caller knows them, behind which a call stores one of its arguments.
+pub(super) fn stored_by_call(
+    program: &Program<'_, '_>,
+    function: EntityId,
+    site: Site,
+    number: usize,
+    depth: u32,
+) -> Vec<Source> {
+    let outer = program.values(function);
+    let (Some(callee), Some(call)) =
+        (program.local_callee(function, site).filter(|_| depth < CALLEES_MAX), outer.calls.get(&site))
+    else {
+        return Vec::new();
+    };
+    let values = program.values(callee);
+    let bases = |stored: Source| {
+        values
+            .stores
+            .iter()
+            .filter(move |store| store.value.contains(&stored))
+            .flat_map(|store| store.base.clone())
+    };
+    let mut pointers: Vec<_> = bases(Source::Argument(number)).collect();
+    // It may go into a new node, which is then linked.
+    let nodes: BTreeSet<_> =
+        pointers.iter().copied().filter(|source| matches!(source, Source::Result(_))).collect();
+    pointers.extend(nodes.into_iter().flat_map(bases));
+    for (inner, passed) in &values.calls {
+        if let Some(position) =
+            passed.arguments.iter().position(|value| value.contains(&Source::Argument(number)))
+        {
+            pointers.extend(stored_by_call(program, callee, *inner, position, depth + 1));
+        }
+    }
+    let in_caller = |source: Source| match source {
+        Source::Argument(other) | Source::InArgument(other) if other != number => {
+            call.arguments[other].clone()
+        }
+        Source::Address(_) | Source::Content(_) => vec![source],
+        _ => Vec::new(),
+    };
+    pointers.into_iter().flat_map(in_caller).collect::<BTreeSet<_>>().into_iter().collect()
+}

@@ -1,0 +1,116 @@
+//! Finds code that runs only while a variable is unset, and sets it: `if (!ready)`, or a static local of C++.
+
+use std::collections::BTreeSet;
+
+use iced_x86::{ConditionCode, Instruction, Mnemonic, OpKind, Register};
+
+use super::graph::Site;
+use super::index::{Target, immediate_address, operand_address, target};
+use super::program::Program;
+use super::values::{Place, Source, Store, THREAD};
+use crate::names;
+use crate::side::EntityId;
+
+/// A lazy initialisation within a function.
+pub(super) struct Region {
+    pub(super) guard: Place,
+    pub(super) sites: BTreeSet<Site>,
+}
+
+/// A variable with more users is not searched for code that resets it.
+const USERS_MAX: usize = 8;
+
+pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Region> {
+    let graph = program.graph(function);
+    if !graph.code.iter().any(|instruction| names_variable(program, instruction)) {
+        return Vec::new();
+    }
+    let (values, mut found) = (program.values(function), Vec::new());
+    let reachable = graph.after(graph.entry);
+    for (branch, tested) in &values.tests {
+        let (Some((guard, number)), [jumps, falls]) = (compared(tested), &graph.next[*branch][..]) else {
+            continue;
+        };
+        if !program.is_variable(guard.0) {
+            continue;
+        }
+        let is_static = guard.0 != THREAD && names::is_guard(program.side.entity(guard.0).name);
+        let initial = initial_byte(program, guard);
+        let is_jump_when_unset = match graph.code[*branch].condition_code() {
+            ConditionCode::e => {
+                initial == number as u8
+                    || graph.code[branch.saturating_sub(1)].mnemonic() == Mnemonic::Test && initial == 0
+            }
+            ConditionCode::ne => {
+                initial != number as u8
+                    && (graph.code[branch.saturating_sub(1)].mnemonic() != Mnemonic::Test || initial != 0)
+            }
+            ConditionCode::s | ConditionCode::l | ConditionCode::le if initial == u8::MAX => true,
+            ConditionCode::ns | ConditionCode::ge | ConditionCode::g if initial == u8::MAX => false,
+            _ => continue,
+        };
+        let edge = (*branch, if is_jump_when_unset { *jumps } else { *falls });
+        let otherwise = graph.reach(graph.entry, &|from, to| (from, to) != edge);
+        let sites: BTreeSet<_> =
+            (0..graph.code.len()).filter(|site| reachable[*site] && !otherwise[*site]).collect();
+        let writes = |store: &Store| store.places().any(|place| place == guard);
+        let sets = |store: &Store| writes(store) && !store.value.contains(&Source::Content(guard));
+        let callee_sets = |site: &Site| {
+            program.local_callee(function, *site).is_some_and(|callee| {
+                program
+                    .side
+                    .code_fields(callee)
+                    .iter()
+                    .any(|field| target(program.side, field.address) == Some(Target::Local(guard.0)))
+                    && program.values(callee).stores.iter().any(sets)
+            })
+        };
+        if !values.stores.iter().any(|store| resets(store, guard, initial))
+            && (is_static
+                || values.stores.iter().any(|store| sites.contains(&store.site) && sets(store))
+                || graph.calls.keys().filter(|site| sites.contains(site)).take(2).any(callee_sets))
+        {
+            found.push(Region { guard, sites });
+        }
+    }
+    found
+}
+
+/// Whether other code may unset a guard, so that its region is a step of a state machine.
+pub(super) fn may_be_reset(program: &Program<'_, '_>, guard: Place) -> bool {
+    let (users, initial) = (program.index().users(guard.0).collect::<Vec<_>>(), initial_byte(program, guard));
+    let is_structure = program.side.entities.get(guard.0 as usize).is_some_and(|entity| entity.size > 8);
+    if users.len() > USERS_MAX {
+        return is_structure;
+    }
+    users.iter().any(|user| program.values(*user).stores.iter().any(|store| resets(store, guard, initial)))
+}
+
+fn resets(store: &Store, guard: Place, initial: u8) -> bool {
+    let initial = if initial == u8::MAX { u64::from(u32::MAX) } else { u64::from(initial) };
+    store.places().any(|place| place == guard) && store.value == [Source::Number(initial)]
+}
+
+/// The variable and the number, if a comparison has no other operands.
+pub(super) fn compared(tested: &[Source]) -> Option<(Place, u64)> {
+    let mut sources = tested.iter().filter(|source| !matches!(source, Source::Slot(_)));
+    match (sources.next()?, sources.next()?) {
+        (Source::Content(place), Source::Number(number)) => Some((*place, *number)),
+        _ => None,
+    }
+}
+
+fn initial_byte(program: &Program<'_, '_>, (id, offset): Place) -> u8 {
+    let bytes = if id == THREAD { None } else { program.side.bytes(id) };
+    bytes.and_then(|bytes| bytes.get(offset as usize)).copied().unwrap_or(0)
+}
+
+fn names_variable(program: &Program<'_, '_>, instruction: &Instruction) -> bool {
+    let side = program.side;
+    let address = operand_address(side, instruction).or_else(|| immediate_address(side, instruction));
+    let named = address
+        .filter(|_| instruction.op0_kind() != OpKind::NearBranch64)
+        .and_then(|address| target(side, address));
+    matches!(named, Some(Target::Local(id)) if program.is_variable(id))
+        || instruction.segment_prefix() == Register::FS && instruction.memory_displacement64() as i64 <= 0
+}

@@ -1,0 +1,117 @@
+//! The roles of well-known functions of the C, C++ and Rust libraries, by linkage name.
+
+use suture_elf::Import;
+
+fn is_listed(list: &str, name: &str) -> bool {
+    let name = name.trim_start_matches('_').trim_start_matches("isoc99_").trim_start_matches("isoc23_");
+    let name = name.trim_end_matches("_chk").trim_end_matches("_unlocked").trim_end_matches("64");
+    list.as_bytes().split(|byte| *byte == b' ').any(|listed| listed == name.as_bytes())
+}
+
+fn has_any(parts: &[&str], name: &str) -> bool {
+    parts.iter().any(|part| name.contains(part))
+}
+
+/// Whether the C or C++ runtime defines it.
+pub(super) fn is_of_toolchain(import: Import<'_>) -> bool {
+    match import.version {
+        Some(version) => has_any(&["GLIBC", "CXXABI", "GCC_"], version),
+        None => import.name.starts_with("__") || import.name.starts_with("_ITM_"),
+    }
+}
+
+pub(super) fn never_returns(name: &str) -> bool {
+    const NAMES: &str = "exit Exit abort assert_fail stack_chk_fail chk_fail Unwind_Resume cxa_throw cxa_rethrow \
+                         longjmp siglongjmp pthread_exit err errx ZSt9terminatev";
+    is_listed(NAMES, name) || name.contains("__throw_")
+}
+
+/// Whether it waits for a client, a timer or another thread.
+pub(super) fn waits_for_event(name: &str) -> bool {
+    const NAMES: &str = "accept accept4 poll ppoll select pselect epoll_wait epoll_pwait epoll_pwait2 recv recvfrom recvmsg \
+                         recvmmsg msgrcv mq_receive pause sigwait sigwaitinfo sigtimedwait sigsuspend sleep usleep nanosleep \
+                         clock_nanosleep sem_wait pthread_cond_wait pthread_cond_timedwait pthread_join getchar scanf SSL_read \
+                         event_base_loop event_base_dispatch ev_run uv_run g_main_loop_run qb_loop_run sd_event_loop zmq_recv";
+    is_listed(NAMES, name)
+}
+
+/// Whether it reads from a client or from a file.
+pub(super) fn reads_input(name: &str) -> bool {
+    is_listed("read readv fread fgets fgetc getc uflow getline getdelim fscanf", name)
+        || ["_ZSt7getline", "_ZNSi", "_ZStrs"].iter().any(|start| name.starts_with(start))
+}
+
+/// Whether it suspends a coroutine that has a stack of its own.
+pub(super) fn switches_stacks(name: &str) -> bool {
+    matches!(
+        name,
+        "swapcontext"
+            | "jump_fcontext"
+            | "ontop_fcontext"
+            | "co_switch"
+            | "coctx_swap"
+            | "qemu_coroutine_switch"
+    )
+}
+
+pub(super) fn opens_file(name: &str) -> bool {
+    is_listed("open openat fopen fmemopen opendir", name)
+        || has_any(&["basic_filebuf", "basic_ifstream", "OpenOptions", "4File4open"], name)
+}
+
+pub(super) fn allocates(name: &str) -> bool {
+    is_listed("malloc calloc aligned_alloc memalign mmap strdup strndup Znwm Znam", name)
+        || name.ends_with("malloc")
+        || name.ends_with("calloc")
+        || has_any(&["__rust_alloc", "__rdl_alloc", "exchange_malloc", "box_new_uninit"], name)
+}
+
+/// Whether it writes its other arguments, or their contents, to where the first one points.
+pub(super) fn copies(name: &str) -> bool {
+    is_listed("memcpy memmove memset strcpy strncpy stpcpy strlcpy strcat sprintf snprintf", name)
+}
+
+/// Whether it adds its other arguments to the container that is its first.
+pub(super) fn inserts(name: &str) -> bool {
+    has_any(&["6insert", "_M_insert", "_M_realloc_insert", "emplace", "push_back", "4push"], name)
+}
+
+/// Whether it runs its second argument once for its first.
+pub(super) fn calls_once(name: &str) -> bool {
+    is_listed("pthread_once call_once CRYPTO_THREAD_run_once uv_once", name)
+        || name.contains("__gthread_once")
+}
+
+/// Whether a demangled name is that of the code into which a lazy initialiser is compiled.
+pub(super) fn is_initialiser(name: &str) -> bool {
+    name.contains("_Prepare_execution") && has_any(&["_FUN", "__invoke"], name)
+        || name.contains("{closure") && has_any(&["Once::call_once", "Once>::call_once"], name)
+        || has_any(&["OnceCell", "LazyCell", "lazy::Storage"], name)
+            && has_any(&["::initialize", "::try_init", "::really_init", "::get_or_init_slow"], name)
+}
+
+/// Whether a demangled name belongs to Rust's containers. Such code changes with the optimiser's view of its callers.
+pub(super) fn only_manages_memory(name: &str) -> bool {
+    let name = name.trim_start_matches('<');
+    ["alloc::raw_vec::", "hashbrown::raw::", "core::ptr::drop_in_place"]
+        .iter()
+        .any(|start| name.starts_with(start))
+}
+
+/// Whether a name says that the function initialises its library.
+pub(super) fn is_named_like_setup(name: &str) -> bool {
+    let name = name.split('(').next().unwrap_or(name);
+    let is_word = |word: &str| is_listed("init initialize initialise setup startup", word);
+    name.split(['_', ':']).any(is_word) || has_any(&["set_up", "Init", "Setup", "OnLoad"], name)
+}
+
+/// Whether it takes (`true`) or releases (`false`) a lock.
+pub(super) fn locks(name: &str) -> Option<bool> {
+    if has_any(&["pthread_", "gthread_", "mtx_", "mutex", "glibcxx_rwlock"], name)
+        && !has_any(&["init", "destroy", "attr", "clock", "contended"], name)
+    {
+        name.contains("lock").then(|| !name.contains("unlock"))
+    } else {
+        is_listed("sem_wait sem_post", name).then_some(name == "sem_wait")
+    }
+}

@@ -1,0 +1,235 @@
+//! One build, whose functions are analysed when they are first asked about.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use iced_x86::{Decoder, DecoderOptions, FlowControl};
+use suture_elf::BuildKind;
+use suture_elf::debug::DebugInfo;
+
+use super::graph::{Graph, Site};
+use super::index::{Index, Target};
+use super::library;
+use super::values::{self, Place, Source, Store, THREAD, Values};
+use crate::names;
+use crate::side::{EntityId, EntityKind, Side};
+
+/// Answers that are computed once.
+pub(super) struct Memo<K, V>(RefCell<BTreeMap<K, V>>);
+
+impl<K: Ord + Copy, V: Clone> Memo<K, V> {
+    pub(super) fn new() -> Self {
+        Self(RefCell::default())
+    }
+
+    pub(super) fn get(&self, key: K, compute: impl FnOnce() -> V) -> V {
+        let known = self.0.borrow().get(&key).cloned();
+        known.unwrap_or_else(|| {
+            let value = compute();
+            self.set(key, value.clone());
+            value
+        })
+    }
+
+    pub(super) fn set(&self, key: K, value: V) {
+        self.0.borrow_mut().insert(key, value);
+    }
+}
+
+/// The kind of blocking call that is looked for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Wait {
+    Event,
+    EventOrInput,
+}
+
+/// How many wrappers around an allocator are recognised.
+const WRAPPERS_MAX: u32 = 2;
+/// A longer function is no wrapper, in bytes.
+const WRAPPER_LEN_MAX: u64 = 512;
+
+pub(super) struct Program<'a, 'd> {
+    pub(super) side: &'a Side<'a, 'd>,
+    pub(super) debug: Option<&'a DebugInfo<'d>>,
+    index: OnceCell<Index<'d>>,
+    waiting: [OnceCell<BTreeSet<EntityId>>; 2],
+    returns: Memo<Target<'d>, bool>,
+    graphs: Memo<EntityId, Rc<Graph<'d>>>,
+    loops: Memo<EntityId, Rc<[BTreeSet<Site>]>>,
+    values: Memo<EntityId, Rc<Values>>,
+}
+
+impl<'a, 'd> Program<'a, 'd> {
+    pub(super) fn new(side: &'a Side<'a, 'd>, debug: Option<&'a DebugInfo<'d>>) -> Self {
+        let (index, waiting) = Default::default();
+        Self {
+            side,
+            debug,
+            index,
+            waiting,
+            returns: Memo::new(),
+            graphs: Memo::new(),
+            loops: Memo::new(),
+            values: Memo::new(),
+        }
+    }
+
+    pub(super) fn index(&self) -> &Index<'d> {
+        self.index.get_or_init(|| Index::new(self.side))
+    }
+
+    /// The functions that refer to an imported or a linked function whose name `is_meant` accepts.
+    pub(super) fn users_of(&self, is_meant: &dyn Fn(&str) -> bool) -> Vec<EntityId> {
+        let index = self.index();
+        let importing = index.imports.iter().filter(|(name, _)| is_meant(name)).map(|(_, user)| *user);
+        let linked = (0..).zip(&self.side.entities).filter(|(_, entity)| is_meant(entity.name));
+        importing.chain(linked.flat_map(|(id, _)| index.users(id))).collect()
+    }
+
+    pub(super) fn graph(&self, function: EntityId) -> Rc<Graph<'d>> {
+        self.graphs.get(function, || Rc::new(Graph::new(self.side, function, &|callee| self.returns(callee))))
+    }
+
+    pub(super) fn loops(&self, function: EntityId) -> Rc<[BTreeSet<Site>]> {
+        self.loops.get(function, || self.graph(function).loops().into())
+    }
+
+    /// The values of a function. A call that copies or inserts counts as a store.
+    pub(super) fn values(&self, function: EntityId) -> Rc<Values> {
+        self.values.get(function, || {
+            let mut found = values::trace(self.side, &self.graph(function));
+            for (site, call) in &found.calls {
+                let name = self.callee(function, *site);
+                if library::copies(name) || library::inserts(name) {
+                    let (base, value) = (call.arguments[0].clone(), call.arguments[1..4].concat());
+                    found.stores.push(Store { site: *site, base, offset: 0, value });
+                }
+            }
+            Rc::new(found)
+        })
+    }
+
+    pub(super) fn name(&self, id: EntityId) -> String {
+        if id == THREAD {
+            "a thread-local variable".to_owned()
+        } else {
+            names::demangle(self.side.entity(id).name)
+        }
+    }
+
+    /// The linkage name of the function that is called at `site`. Empty if it is unknown.
+    pub(super) fn callee(&self, function: EntityId, site: Site) -> &'d str {
+        match self.graph(function).calls.get(&site) {
+            Some(Some(Target::Local(id))) => self.side.entity(*id).name,
+            Some(Some(Target::Imported(name))) => name,
+            _ => "",
+        }
+    }
+
+    pub(super) fn local_callee(&self, function: EntityId, site: Site) -> Option<EntityId> {
+        if let Some(Some(Target::Local(id))) = self.graph(function).calls.get(&site) {
+            Some(*id)
+        } else {
+            None
+        }
+    }
+
+    pub(super) fn is_variable(&self, id: EntityId) -> bool {
+        let entity = self.side.entities.get(id as usize);
+        entity.is_none_or(|entity| entity.kind == EntityKind::Object && entity.writable && !entity.imported)
+    }
+
+    /// The variable that a pointer leads into or was read from. An address counts before a content, which may be an index.
+    pub(super) fn variable_behind(&self, pointer: &[Source]) -> Option<Place> {
+        pointer.iter().find_map(|source| match source {
+            Source::Address(place) | Source::Content(place) if self.is_variable(place.0) => Some(*place),
+            _ => None,
+        })
+    }
+
+    /// Whether the build is a library whose users can call the function.
+    pub(super) fn is_exported(&self, function: EntityId) -> bool {
+        let (build, address) = (self.side.build, self.side.entity(function).address);
+        build.kind() == BuildKind::SharedLibrary
+            && build
+                .dynamic_symbols()
+                .iter()
+                .any(|symbol| symbol.section.is_some() && symbol.address == address)
+    }
+
+    /// Whether a function has a result. Without one, its result register holds some leftover.
+    pub(super) fn has_result(&self, function: EntityId) -> bool {
+        let signature =
+            self.debug.and_then(|debug| debug.signature_at(self.side.entity(function).address).ok()?);
+        signature.is_none_or(|signature| signature.result.is_some())
+    }
+
+    pub(super) fn returns(&self, callee: Target<'d>) -> bool {
+        self.returns.get(callee, || match callee {
+            Target::Imported(name) => !library::never_returns(name),
+            Target::Local(id) => self.side.with_fragments(id).any(|part| {
+                let (entity, bytes) = (self.side.entity(part), self.side.bytes(part).unwrap_or_default());
+                let is_outside = |to: u64| {
+                    to.wrapping_sub(entity.address) >= entity.size
+                        && self.side.at(to).is_none_or(|to| self.side.whole(to) != id)
+                };
+                Decoder::with_ip(64, bytes, entity.address, DecoderOptions::NONE).into_iter().any(|one| {
+                    match one.flow_control() {
+                        FlowControl::Return | FlowControl::IndirectBranch => true,
+                        FlowControl::UnconditionalBranch | FlowControl::ConditionalBranch => {
+                            is_outside(one.near_branch_target())
+                        }
+                        _ => false,
+                    }
+                })
+            }),
+        })
+    }
+
+    /// Whether the call at `site` returns new memory.
+    pub(super) fn allocates(&self, function: EntityId, site: Site) -> bool {
+        self.allocates_within(function, site, WRAPPERS_MAX)
+    }
+
+    fn allocates_within(&self, function: EntityId, site: Site, depth: u32) -> bool {
+        let wraps = |callee: EntityId| {
+            let is_new = |source: &Source| matches!(source, Source::Result(inner) if self.allocates_within(callee, *inner, depth - 1));
+            depth > 0
+                && self.side.entity(callee).size <= WRAPPER_LEN_MAX
+                && self.values(callee).returned.iter().any(is_new)
+        };
+        library::allocates(self.callee(function, site))
+            || self.local_callee(function, site).is_some_and(wraps)
+    }
+
+    /// Whether the instruction at `site` is a call that may block.
+    pub(super) fn waits(&self, function: EntityId, site: Site, wait: Wait) -> bool {
+        let blocks = |name: &str| {
+            library::waits_for_event(name) || wait == Wait::EventOrInput && library::reads_input(name)
+        };
+        let find = || {
+            let (known, index) = (Memo::new(), self.index());
+            let imports = index.imports.iter().filter(|(name, _)| known.get(*name, || blocks(name)));
+            let mut first: Vec<_> = imports.map(|(_, user)| *user).collect();
+            if first.is_empty() {
+                // The C library is linked statically.
+                first.extend(
+                    (0..)
+                        .zip(&self.side.entities)
+                        .filter(|(_, entity)| blocks(entity.name))
+                        .map(|(id, _)| id),
+                );
+            }
+            // The report of a failed check reads files too.
+            let reports =
+                |id| ["panic", "Panic", "ssert"].iter().any(|part| self.side.entity(id).name.contains(part));
+            index.above(first, &|id| !reports(id))
+        };
+        match self.graph(function).calls.get(&site) {
+            Some(Some(Target::Local(id))) => self.waiting[wait as usize].get_or_init(find).contains(id),
+            Some(Some(Target::Imported(name))) => blocks(name),
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! Decides whether results of the old version of a changed function or constant stay in use.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::kept::{Exit, Holder, Product, Search, stored_by_call};
+use super::lazy::{self, Region};
+use super::library;
+use super::outputs::{Constant, Outputs, Sink, Version, differing};
+use super::phases::{Paths, Phase, Phases};
+use super::values::Source;
+use crate::side::EntityId;
+
+/// Results of old code that stay in use.
+pub(super) struct Stale {
+    /// A clause that follows the name of the function.
+    pub(super) why: String,
+    /// The variables through which a hook can repair them. Empty if they are unknown.
+    pub(super) variables: BTreeSet<EntityId>,
+}
+
+/// A changed function. The phases are those of the old build.
+pub(super) struct Change<'a, 'd> {
+    pub(super) phases: &'a Phases<'a, 'd>,
+    pub(super) old: Version<'a, 'd>,
+    pub(super) new: Version<'a, 'd>,
+}
+
+impl Change<'_, '_> {
+    /// `has_new_layout` says that live objects of a changed type stay as they are.
+    pub(super) fn stale(&self, has_new_layout: bool) -> Option<Stale> {
+        if library::only_manages_memory(&self.old.program.name(self.old.function)) {
+            return None;
+        }
+        if let Some(stale) = self.early().or_else(|| self.lazy()) {
+            return Some(stale);
+        }
+        let (before, after) = (self.old.outputs(&|_| true), self.new.outputs(&|_| true));
+        let sinks = differing(&before, &after, self.new);
+        let initialises =
+            has_new_layout && sinks.keys().any(|sink| matches!(sink, Sink::Allocation | Sink::Argument(_)));
+        let holder = self
+            .setting(&before, &after)
+            .or_else(|| self.cached(&before, &after))
+            .or_else(|| self.configured())
+            .or_else(|| self.registered())
+            .or_else(|| self.unregistered())
+            .or_else(|| self.kept(&sinks));
+        let name = |id| self.old.program.name(id);
+        let (why, variable) = match holder {
+            Some(Holder::Variable(id)) => (format!("makes values that are kept in {}", name(id)), Some(id)),
+            Some(Holder::Frame(id)) => {
+                (format!("makes values that {} keeps while it serves", name(id)), None)
+            }
+            Some(Holder::Unknown) => ("makes values that its callers may keep".to_owned(), None),
+            None if initialises => ("sets a member that has no such value in live objects".to_owned(), None),
+            None => return None,
+        };
+        Some(Stale { why, variables: variable.into_iter().collect() })
+    }
+
+    /// A function that never runs again.
+    fn early(&self) -> Option<Stale> {
+        let Version { program, function, .. } = self.old;
+        let why = match self.phases.of(function, Paths::All)? {
+            Phase::Main | Phase::Startup => "runs only at startup",
+            Phase::FirstUse => "runs only once, at its first use",
+        };
+        let mut variables = program.index().below(vec![function]);
+        variables.retain(|id| program.is_variable(*id));
+        for exit in [Exit::Result, Exit::Argument(0, 0)] {
+            if let Some(Holder::Variable(id)) =
+                Search::new(self.phases).of_exit(function, exit, Product::Object, 0)
+            {
+                variables.insert(id);
+            }
+        }
+        Some(Stale { why: why.to_owned(), variables })
+    }
+
+    /// A lazy initialisation inside the function that has changed.
+    fn lazy(&self) -> Option<Stale> {
+        let regions = self.phases.regions(self.old.function);
+        if regions.is_empty() {
+            return None;
+        }
+        let now = lazy::regions(self.new.program, self.new.function);
+        regions.iter().find_map(|Region { guard, .. }| {
+            let effects = |version: Version<'_, '_>, regions: &[Region]| {
+                let guarded: Vec<_> =
+                    regions.iter().filter(|region| version.old_place(region.guard) == Some(*guard)).collect();
+                let outputs =
+                    version.outputs(&|site| guarded.iter().any(|region| region.sites.contains(&site)));
+                // A compiler may copy the code that follows the initialisation into it.
+                let others =
+                    version.outputs(&|site| guarded.iter().all(|region| !region.sites.contains(&site)));
+                let lasting = outputs.into_iter().filter(|(key, output)| {
+                    matches!(key.0, Sink::Variable(_) | Sink::Allocation)
+                        && others.get(key).is_none_or(|other| other.constants != output.constants)
+                });
+                let (graph, values) =
+                    (version.program.graph(version.function), version.program.values(version.function));
+                let tests = values
+                    .tests
+                    .iter()
+                    .filter(|(site, _)| guarded.iter().any(|region| region.sites.contains(site)));
+                let conditions: Vec<_> =
+                    tests.map(|(site, tested)| (graph.after(*site), version.constants(tested))).collect();
+                let mut effects = BTreeMap::new();
+                for (key, mut output) in lasting {
+                    let earlier =
+                        conditions.iter().filter(|(after, _)| output.sites.iter().any(|site| after[*site]));
+                    output.constants.extend(earlier.flat_map(|(_, constants)| constants.clone()));
+                    effects.insert(key, output.constants);
+                }
+                effects
+            };
+            let (before, after) = (effects(self.old, &regions), effects(self.new, &now));
+            // Without the guard, new code computes the value anew.
+            (before != after && !after.is_empty()).then(|| {
+                let written = before.keys().filter_map(|(sink, _)| {
+                    if let Sink::Variable((id, _)) = sink { Some(*id) } else { None }
+                });
+                Stale {
+                    why: "initialises a variable only once, at its first use".to_owned(),
+                    variables: written.chain([guard.0]).collect(),
+                }
+            })
+        })
+    }
+
+    /// A variable that gets one constant from the old code and another from the new, for later calls to read.
+    fn setting(&self, before: &Outputs, after: &Outputs) -> Option<Holder> {
+        let Version { program, function, .. } = self.old;
+        let values = program.values(function);
+        before.iter().find_map(|(key, was)| {
+            let (Sink::Variable((id, _)), is) = (key.0, after.get(key)?) else { return None };
+            if was.is_computed || is.is_computed || was.constants.is_subset(&is.constants) {
+                return None;
+            }
+            let is_buffer =
+                values.returned.contains(&Source::Address((id, 0))) && program.has_result(function);
+            let is_content = |source: &Source| matches!(source, Source::Content((read, _)) if *read == id);
+            let decides = |user| {
+                let values = program.values(user);
+                values
+                    .tests
+                    .values()
+                    .chain(values.calls.values().map(|call| &call.pointer))
+                    .flatten()
+                    .chain(&values.returned)
+                    .any(is_content)
+            };
+            (!is_buffer && program.index().users(id).any(decides)).then_some(Holder::Variable(id))
+        })
+    }
+
+    /// A handler or table that a callee has stored, or any constant that it has stored for early code.
+    fn registered(&self) -> Option<Holder> {
+        let Version { program, function, .. } = self.old;
+        let mut now: Vec<(String, BTreeSet<Constant>)> = Vec::new();
+        for (site, call) in &self.new.program.values(self.new.function).calls {
+            now.push((self.new.callee(*site), self.new.passed(&call.arguments)));
+        }
+        program.values(function).calls.iter().find_map(|(site, call)| {
+            let (callee, passed) = (self.old.callee(*site), self.old.passed(&call.arguments));
+            if passed.is_empty()
+                || program.graph(function).next[*site].is_empty()
+                    && !program.graph(function).exits.contains(site)
+                || now.iter().any(|(name, constants)| *name == callee && passed.is_subset(constants))
+            {
+                return None;
+            }
+            let mut numbers = (0..call.arguments.len())
+                .filter(|at| !self.old.passed(&call.arguments[*at..=*at]).is_empty());
+            let (id, _) = numbers.find_map(|number| {
+                program.variable_behind(&stored_by_call(program, function, *site, number, 1))
+            })?;
+            let is_dropped = |constant: &Constant| {
+                matches!(constant, Constant::Plain(Source::Address(_)))
+                    && now.iter().all(|(_, others)| !others.contains(constant))
+            };
+            (passed.iter().any(is_dropped) || self.phases.at(function, *site, Paths::Any).is_some())
+                .then_some(Holder::Variable(id))
+        })
+    }
+
+    /// A constant that only the new version registers, where early code has run the old one.
+    fn unregistered(&self) -> Option<Holder> {
+        let Version { program, function, .. } = self.new;
+        let before = self.old.program.values(self.old.function);
+        let known: BTreeSet<_> =
+            before.calls.values().flat_map(|call| self.old.passed(&call.arguments)).collect();
+        let (id, _) = program.values(function).calls.iter().find_map(|(site, call)| {
+            let is_new = |at: &usize| !self.new.passed(&call.arguments[*at..=*at]).is_subset(&known);
+            let mut numbers =
+                (0..call.arguments.len()).filter(is_new).filter(|_| !program.graph(function).can_skip(*site));
+            numbers.find_map(|number| {
+                self.new
+                    .old_place(program.variable_behind(&stored_by_call(program, function, *site, number, 1))?)
+            })
+        })?;
+        self.phases.of(self.old.function, Paths::Any).map(|_| Holder::Variable(id))
+    }
+
+    /// A variable in which the function has stored an argument for early code, without the checks of the fix.
+    fn configured(&self) -> Option<Holder> {
+        let Version { program, function, .. } = self.old;
+        let (id, _) = program.values(function).stores.iter().find_map(|store| {
+            let place = store.places().next().filter(|_| !store.is_update())?;
+            matches!(store.value.first(), Some(Source::Argument(_))).then_some(place)
+        })?;
+        let is_early = |caller| {
+            program
+                .graph(caller)
+                .calls_of(function)
+                .iter()
+                .any(|site| self.phases.at(caller, *site, Paths::All).is_some())
+        };
+        let has_reader = program.index().users(id).any(|user| user != function);
+        (has_reader && program.index().users(function).any(is_early)).then_some(Holder::Variable(id))
+    }
+
+    /// A cache that the function fills itself.
+    fn cached(&self, before: &Outputs, after: &Outputs) -> Option<Holder> {
+        let Version { program, function, .. } = self.old;
+        let differing =
+            before.iter().filter(|(key, was)| after.get(key).is_some_and(|is| is.constants != was.constants));
+        let sites: BTreeSet<_> = differing.flat_map(|(_, was)| &was.sites).collect();
+        let values = program.values(function);
+        let mut stores =
+            values.stores.iter().filter(|store| sites.contains(&store.site) && !store.is_update());
+        stores.find_map(|store| Search::new(self.phases).cache(function, store.site, store))
+    }
+
+    fn kept(&self, sinks: &BTreeMap<Sink, i64>) -> Option<Holder> {
+        let Version { program, function, .. } = self.old;
+        let (mut search, values) = (Search::new(self.phases), program.values(function));
+        let found = sinks.iter().find_map(|(sink, offset)| match *sink {
+            Sink::Result => search.of_exit(function, Exit::Result, Product::Setting, 0),
+            Sink::Argument(number) => {
+                search.of_exit(function, Exit::Argument(number, *offset), Product::Setting, 0)
+            }
+            Sink::Variable((id, _)) => self.phases.of(function, Paths::Any).map(|_| Holder::Variable(id)),
+            Sink::Allocation => {
+                let mut sites = values.calls.keys().filter(|site| program.allocates(function, **site));
+                sites.find_map(|site| search.of_allocation(function, *site, 0))
+            }
+        });
+        let is_new =
+            |source: &Source| matches!(source, Source::Result(site) if program.allocates(function, *site));
+        if found.is_some() || !program.has_result(function) || values.returned.iter().any(is_new) {
+            return found;
+        }
+        search.of_exit(function, Exit::Result, Product::Answer, 0)
+    }
+}
+
+/// An object that is overwritten in place, after early code has copied from it.
+pub(super) fn copied(phases: &Phases<'_, '_>, object: EntityId) -> Option<Stale> {
+    let program = phases.program;
+    let is_content = |source: &Source| matches!(source, Source::Content((id, _)) if *id == object);
+    let is_address = |source: &Source| matches!(source, Source::Address((id, _)) if *id == object);
+    program.index().users(object).find_map(|user| {
+        let values = program.values(user);
+        let stores = values
+            .stores
+            .iter()
+            .filter(|store| store.value.iter().any(is_content))
+            .map(|store| (store.site, Paths::Any));
+        // A callee that only stores the address will see the new content.
+        let reads = |site, number, value: &Vec<Source>| {
+            value.iter().any(is_content)
+                || value.iter().any(is_address) && stored_by_call(program, user, site, number, 0).is_empty()
+        };
+        let calls = values.calls.iter().filter(|(site, call)| {
+            call.arguments.iter().enumerate().any(|(number, value)| reads(**site, number, value))
+        });
+        let is_returned =
+            values.returned.iter().any(is_content) && phases.of(user, Paths::All) > Some(Phase::Main);
+        let mut sites = stores.chain(calls.map(|(site, _)| (*site, Paths::All)));
+        (is_returned || sites.any(|(site, paths)| phases.at(user, site, paths) > Some(Phase::Main))).then(
+            || Stale {
+                why: format!("is read during the initialisation in {}", program.name(user)),
+                variables: program
+                    .index()
+                    .below(vec![user])
+                    .into_iter()
+                    .filter(|id| program.is_variable(*id))
+                    .collect(),
+            },
+        )
+    })
+}

@@ -1,0 +1,186 @@
+//! Refuses new code that would read a variable without its value, or with a value that means something else.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use iced_x86::ConditionCode;
+use suture_delta::refusal::{Refusal, RefusalCode};
+
+use super::graph::Site;
+use super::lazy::compared;
+use super::outputs::Version;
+use super::phases::{Paths, Phases};
+use super::program::Program;
+use super::results::Change;
+use super::values::{Place, Source, THREAD};
+use crate::data;
+use crate::pairs::Pairs;
+use crate::side::EntityId;
+
+/// The instructions of a function that may give a variable a value other than zero, and whether each is a store.
+fn writes(program: &Program<'_, '_>, function: EntityId, variable: EntityId) -> Vec<(Site, bool)> {
+    let values = program.values(function);
+    let is_zero = program.side.bytes(variable).is_none();
+    let stores = values.stores.iter().filter(|store| {
+        store.places().any(|place| place.0 == variable) && !(is_zero && store.value == [Source::Number(0)])
+    });
+    let is_address = |source: &Source| matches!(source, Source::Address((id, _)) if *id == variable);
+    let calls = values.calls.iter().filter(|(_, call)| call.arguments.iter().flatten().any(is_address));
+    stores.map(|store| (store.site, true)).chain(calls.map(|(site, _)| (*site, false))).collect()
+}
+
+/// Refuses a new variable whose value comes from code that the process has behind it. The phases are those of the new build.
+pub(super) fn unset(phases: &Phases<'_, '_>, pairs: &Pairs, variable: EntityId) -> Option<Refusal> {
+    let program = phases.program;
+    let users: Vec<_> = program.index().users(variable).collect();
+    let later: Vec<_> = users.iter().copied().filter(|user| phases.of(*user, Paths::All).is_none()).collect();
+    let is_content = |source: &Source| matches!(source, Source::Content((id, _)) if *id == variable);
+    let sets_at_first_use = |user: &EntityId| {
+        let sites = writes(program, *user, variable);
+        phases.regions(*user).iter().any(|region| {
+            pairs.old_of(region.guard.0).is_none()
+                && sites.iter().any(|(site, _)| region.sites.contains(site))
+        })
+    };
+    if later.is_empty() || later.iter().any(sets_at_first_use) {
+        return None;
+    }
+    let is_tested =
+        || users.iter().any(|user| program.values(*user).tests.values().flatten().any(is_content));
+    let writer = users.iter().copied().find(|writer| {
+        let values = program.values(*writer);
+        // A reader that calls the writer, or is called by it, gets the value in the same request.
+        let has_other_reader = || {
+            let (above, below) =
+                (program.index().above(vec![*writer], &|_| true), program.index().below(vec![*writer]));
+            later.iter().any(|user| !above.contains(user) && !below.contains(user))
+        };
+        writes(program, *writer, variable).into_iter().any(|(site, is_store)| {
+            let stored = || {
+                values.stores.iter().filter(move |store| store.site == site).flat_map(|store| &store.value)
+            };
+            let is_pointer = || {
+                stored()
+                    .any(|source| matches!(source, Source::Result(call) if program.allocates(*writer, *call)))
+            };
+            phases.at(*writer, site, Paths::All).is_some()
+                || is_store
+                    && !stored().any(is_content)
+                    && (phases.at(*writer, site, Paths::Any).is_some()
+                        || is_pointer() && !is_tested() && pairs.old_of(*writer).is_some())
+                    && has_other_reader()
+        })
+    })?;
+    let entity = program.side.entity(variable);
+    let message = format!(
+        "it is new and gets its value in {}, which the process has already run: new code would read it unset",
+        program.name(writer)
+    );
+    let help = format!(
+        "set it in a suture_pre_apply hook or at its first use, or say --data {}=overwrite if its initial value is safe, or restart with the new build",
+        entity.name
+    );
+    Some(data::refusal(RefusalCode::InitChanged, entity, &message, &help))
+}
+
+/// Refuses a new variable that takes the place of a live one, as when a fix moves variables into a structure.
+pub(super) fn replacing(
+    old: &Program<'_, '_>,
+    new: &Program<'_, '_>,
+    pairs: &Pairs,
+    variable: EntityId,
+) -> Option<Refusal> {
+    let is_lost = |id: &EntityId| {
+        old.is_variable(*id)
+            && pairs.new_of(*id).is_none_or(|still| new.index().users(still).next().is_none())
+            && !super::is_generated(old.side.entity(*id).name)
+            && old.index().users(*id).any(|user| !writes(old, user, *id).is_empty())
+    };
+    let users = new.index().users(variable).filter_map(|user| pairs.old_of(user));
+    let lost = users.flat_map(|user| old.index().used_by(user)).find(is_lost)?;
+    let entity = new.side.entity(variable);
+    let message = format!(
+        "it is new, and its users no longer use `{}`: the value of that variable in the process would be lost",
+        old.name(lost)
+    );
+    let help = format!(
+        "keep the old variable, or say --data {}=overwrite if the new one may start from its initial value",
+        entity.name
+    );
+    Some(data::refusal(RefusalCode::UnresolvedReference, entity, &message, &help))
+}
+
+/// The numbers that functions store in each variable, and those that they test it for.
+#[derive(Default)]
+struct Codes {
+    stored: BTreeMap<Place, BTreeSet<(usize, u64)>>,
+    tested: BTreeMap<Place, BTreeSet<(usize, u64)>>,
+}
+
+impl Codes {
+    fn add(&mut self, change: usize, version: Version<'_, '_>) {
+        let (values, graph) =
+            (version.program.values(version.function), version.program.graph(version.function));
+        for store in &values.stores {
+            let place = store.places().next().or_else(|| version.program.variable_behind(&store.base));
+            if let Some(place) = place.and_then(|place| version.old_place(place)) {
+                let numbers = store.value.iter().filter_map(|source| {
+                    if let Source::Number(number) = source { Some((change, *number)) } else { None }
+                });
+                self.stored.entry(place).or_default().extend(numbers);
+            }
+        }
+        for (site, tested) in &values.tests {
+            if matches!(graph.code[*site].condition_code(), ConditionCode::e | ConditionCode::ne)
+                && let Some((place, number)) = compared(tested)
+                && let Some(place) = version.old_place(place)
+            {
+                self.tested.entry(place).or_default().insert((change, number));
+            }
+        }
+    }
+}
+
+/// The variables whose writers and readers both change their numbers. Debug information doesn't show such constants if they are macros.
+pub(super) fn renumbered(changes: &[Change<'_, '_>]) -> BTreeSet<EntityId> {
+    let (mut before, mut after) = (Codes::default(), Codes::default());
+    for (number, change) in changes.iter().enumerate() {
+        before.add(number, change.old);
+        after.add(number, change.new);
+    }
+    let is_replaced = |was: Option<&BTreeSet<_>>, is: Option<&BTreeSet<_>>| {
+        was.zip(is).is_some_and(|(was, is)| !was.is_subset(is) && !is.is_subset(was))
+    };
+    let places = before.tested.keys().filter(|place| {
+        is_replaced(before.tested.get(place), after.tested.get(place))
+            && is_replaced(before.stored.get(place), after.stored.get(place))
+    });
+    places.map(|(id, _)| *id).filter(|id| *id != THREAD).collect()
+}
+
+/// Refuses a larger allocation whose old objects live on, if other new code has a bound that only fits the new size.
+pub(super) fn outgrown(maker: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> Option<Refusal> {
+    let number = |source: &Source| if let Source::Number(number) = source { Some(*number) } else { None };
+    let sizes = |Version { program, function, .. }: Version<'_, '_>| -> BTreeSet<u64> {
+        let values = program.values(function);
+        let calls = values.calls.iter().filter(|(site, _)| program.allocates(function, **site));
+        calls.filter_map(|(_, call)| call.arguments[..2].iter().flatten().filter_map(number).max()).collect()
+    };
+    let bounds = |version: Version<'_, '_>| -> BTreeSet<u64> {
+        let values = version.program.values(version.function);
+        let passed = values.calls.values().flat_map(|call| &call.arguments);
+        values.tests.values().chain(passed).flatten().filter_map(number).collect()
+    };
+    let (before, after) = (sizes(maker.old), sizes(maker.new));
+    let (was, is) = (*before.difference(&after).next()?, *after.difference(&before).last()?);
+    let mut others = changes.iter().filter(|change| change.old.function != maker.old.function);
+    let user = others.find(|change| {
+        bounds(change.new).difference(&bounds(change.old)).any(|bound| was < *bound && *bound <= is)
+    })?;
+    let program = maker.old.program;
+    let message = format!(
+        "its live allocations have the size {was}, and the new {} may use {is}",
+        program.name(user.old.function)
+    );
+    let help = "enlarge them in a suture_pre_apply hook, or restart with the new build";
+    Some(data::refusal(RefusalCode::DataResized, program.side.entity(maker.old.function), &message, help))
+}
