@@ -187,7 +187,7 @@ fn deep_a_setting_that_the_process_does_not_know_is_refused() {
         sed 's/New("added/New("\x23added/' fix > unlisted"#;
     let site = Site::new(INSTALLED, &format!("{INSTALL}; {fix}"));
     assert_eq!(super::refused::listed(&site.build("--patch fix"), "refusals", &["symbol"]), ["html.added"]);
-    assert_eq!(site.answer_with("--patch unlisted"), "a a std!");
+    assert_eq!(site.answer_with("--patch unlisted"), "a a std1!", "a module for Go 1.19 has panicnil=1");
 }
 
 #[test]

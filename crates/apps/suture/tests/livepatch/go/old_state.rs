@@ -183,7 +183,7 @@ printf 'module example.org/own\ngo 1.19\n' > go.mod
 echo 'package rule; func Word() string { return "old" }' > rule/rule.go
 echo 'package main; import "example.org/own/rule"; func Word() string { return rule.Word() }' > linking/main.go
 echo 'package main; func Word() string { return "" }' > other/main.go
-echo 'package main; import ("bufio"; "os"; "plugin"; "example.org/own/rule")
+printf %s 'package main; import ("bufio"; "os"; "plugin"; "example.org/own/rule")
 //go:noinline
 func answer(path string) string { if _, err := plugin.Open(path); err != nil { panic(err) }; return rule.Word() }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { os.Stdout.WriteString(answer(lines.Text()) + "\n") } }' > main.go
