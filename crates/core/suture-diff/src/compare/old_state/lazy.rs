@@ -55,6 +55,13 @@ pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Regi
             (0..graph.code.len()).filter(|site| reachable[*site] && !otherwise[*site]).collect();
         let writes = |store: &Store| store.places().any(|place| place == guard);
         let sets = |store: &Store| writes(store) && !store.value.contains(&Source::Content(guard));
+        // Rust tests the poison flag of a mutex like a guard, and sets it only during a panic.
+        let is_optional = |store: &Store| {
+            let reached = graph.reach(edge.1, &|from, _| from != store.site);
+            program.side.has_rust
+                && guard.1 != 0
+                && (graph.exits.is_empty() || graph.exits.iter().any(|exit| reached[*exit]))
+        };
         let callee_sets = |site: &Site| {
             program.local_callee(function, *site).is_some_and(|callee| {
                 program
@@ -67,7 +74,10 @@ pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Regi
         };
         if !values.stores.iter().any(|store| resets(store, guard, initial))
             && (is_static
-                || values.stores.iter().any(|store| sites.contains(&store.site) && sets(store))
+                || values
+                    .stores
+                    .iter()
+                    .any(|store| sites.contains(&store.site) && sets(store) && !is_optional(store))
                 || graph.calls.keys().filter(|site| sites.contains(site)).take(2).any(callee_sets))
         {
             found.push(Region { guard, sites });

@@ -325,7 +325,9 @@ impl Tracer<'_, '_, '_> {
         let (base, offset) = self.address(instruction, registers);
         let all = self.union(base, number_of(instruction.memory_index()).map_or(EMPTY, |at| registers[at]));
         let mut sources = self.sets[all as usize].clone();
-        sources.extend((offset != 0).then_some(Source::Number(u64::from(offset as u32))));
+        // The compiler is free to derive an address from any other in the same object.
+        let is_address = sources.iter().any(|source| matches!(source, Source::Address(_)));
+        sources.extend((offset != 0 && !is_address).then_some(Source::Number(u64::from(offset as u32))));
         sources
     }
 
