@@ -9,6 +9,7 @@ use suture_fleet_api::proposal::{Proposal, RUNS};
 use suture_fleet_api::software::SoftwareView;
 use suture_fleet_api::view::{SignalKind, Sources};
 use suture_rollout::Action;
+use suture_text::page::listed;
 use toml::{Table, Value};
 
 use crate::consensus::{self, Role};
@@ -61,6 +62,25 @@ impl<'a> Nodes<'a> {
     pub fn in_group(&self) -> bool {
         self.sources.iter().any(|own| !own.groups.is_empty())
             || self.roles.iter().any(|(_, role)| *role == Role::Member)
+    }
+
+    /// The margin of one daemon's group says nothing about another daemon on the same node.
+    fn require_groups(&self) -> Result<(), String> {
+        let has_member = self.roles.iter().any(|(_, role)| *role == Role::Member);
+        for Sources { nodes, groups, consensus, .. } in self.sources.iter().filter(|_| has_member) {
+            let members: Vec<_> = consensus.keys().filter(|name| consensus[*name]).cloned().collect();
+            // A rollout itself refuses a node without any group.
+            if (1..members.len()).contains(&groups.len()) {
+                return Err(format!(
+                    "{} take part in consensus on {}, but the settings there have only the groups {}; \
+                     add a [[group]] for each program, or describe the groups with --plan",
+                    listed(&members, 4),
+                    listed(nodes, 3),
+                    listed(groups, 4)
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// The programs that may or may not be members of a consensus group.
@@ -117,6 +137,7 @@ pub(crate) enum Rule {
 impl Plan {
     /// The default plan for the nodes that run `subject`.
     pub fn derive(subject: &str, soak: Duration, nodes: &Nodes<'_>) -> Result<Self, String> {
+        nodes.require_groups()?;
         let soak = soak.as_secs().max(1);
         let labels = Table::from_iter([(Proposal::label(subject), RUNS.into())]);
         let mut file = File {

@@ -6,7 +6,7 @@ use suture_fleet_api::software::{Component, Linked, LoadedFile, Service, Service
 use suture_fleet_api::view::Sources;
 use suture_proposal::consensus::Role::{self, Local, Member, Unknown};
 use suture_proposal::daemons::{Daemon, Guess, Process, rule, written};
-use suture_proposal::plan::Nodes;
+use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::update::{Target, Update};
 
 fn settings(tables: &str) -> Settings {
@@ -120,4 +120,23 @@ fn a_program_is_local_only_if_all_its_nodes_say_so() {
         let nodes = Nodes::of(&update, &software, &sources);
         assert_eq!((nodes.in_group(), nodes.unrecognised().len()), expected, "{library} {keys:?}");
     }
+}
+
+#[test]
+fn the_group_of_another_daemon_does_not_cover_a_member() {
+    let targets = vec![Target { path: "/app".into(), build: "old".into(), steps: Vec::new() }];
+    let update = Update { targets, ..Update::default() };
+    let services = vec![ServiceView { service: app(Cargo, "raft"), nodes: vec!["n".into()] }];
+    let software = SoftwareView { services, ..SoftwareView::default() };
+    let derive = |groups: &str| {
+        let sources = [Sources {
+            nodes: vec!["n".into()],
+            groups: groups.split(' ').map(str::to_owned).collect(),
+            consensus: [("app".into(), true), ("etcd".into(), true)].into(),
+            ..Sources::default()
+        }];
+        Plan::derive("app", std::time::Duration::ZERO, &Nodes::of(&update, &software, &sources))
+    };
+    assert!(derive("etcd-1").unwrap_err().contains("only the groups etcd-1"));
+    derive("etcd-1 app-1").unwrap();
 }
