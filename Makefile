@@ -25,11 +25,14 @@ test: ## the tests that need only Rust and a C compiler; needs no root, and inst
 test-all: setup ## installs compilers and servers, and runs the demos and the tests that `make test` skips (needs root)
 	@scripts/test-all $(BESIDE_DEMOS)
 
-test-deep: setup ## the slow tests that CI leaves out, the drills on etcd and the demo chain, and the documentation of the crates
+test-deep: setup ## the slow tests that CI leaves out, the drills on etcd, redis, corosync and the demo chain, and the documentation of the crates
 	@DEEP=1 scripts/test
+	@SUTURE_TEST_EVERY_CALL=1 scripts/test --test livepatch
 	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
 	@$(MAKE) --no-print-directory docs lint-chain test-chain
 	@demo/run --etcd-module good-patch
+	@demo/run --redis-cluster good-patch
+	@demo/run --corosync good-patch near-timeout
 	@PATCHES='frame-length bad-lag bad-fork reserved-keys' demo/run --drill good-patch slow-patch forking-patch partition rule-activation
 
 build-tests:
@@ -98,7 +101,7 @@ cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and 
 
 short-way: ## types fix, init, join, propose and approve on throwaway machines, with daemons in C, Go, Java and Rust (needs root; an hour, the first time)
 	@scripts/setup systemd-nspawn:systemd-container slirp4netns:slirp4netns
-	@for scenario in c web go java advisories; do scripts/try-short-way $$scenario || exit; done
+	@for scenario in verdicts c web go java advisories; do scripts/try-short-way $$scenario || exit; done
 
 zookeeper-demo: ## rolls a security fix over three stock ZooKeeper members under load, and takes a bad patch back (a minute after the build)
 	@scripts/setup --only gcc:gcc /usr/include/stdio.h:libc6-dev patch:patch bwrap:bubblewrap javac:default-jdk-headless mvn:maven

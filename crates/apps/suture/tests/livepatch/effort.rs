@@ -1,6 +1,6 @@
 //! How many of the moments are tried at which a patcher can be killed or a call be interrupted.
 //!
-//! `make test-all` tries all of them. Otherwise a fifth is tried.
+//! `make test-deep` tries all of them. Otherwise a fifth is tried.
 
 /// One moment in this many is tried. Not a multiple of 2 or 3, which tests use to pick their next
 /// step.
