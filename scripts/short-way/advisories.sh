@@ -35,8 +35,8 @@ team() {
     for port in 7001 7002 7003; do soon answers $node $port '' 'gives'; done
     types ann@$node "$node_line" 0 pages quotes java
   done
-  types ann@office 'suture propose' 0 'has no advisories for Go' 'for Maven' 'for crates.io'
-  types ann@office 'suture exposure' 1 'has no advisories for Go'
+  types ann@office 'suture propose' 1 'no advisories for Go' 'for Maven' 'for crates.io'
+  types ann@office 'suture exposure' 1 'no advisories for Go'
   advises CVE-2023-3978 Go golang.org/x/net 0.13.0
   advises CVE-2024-58266 crates.io shlex 1.2.1
   advises CVE-2020-36518 Maven com.fasterxml.jackson.core:jackson-databind 2.13.2.1
