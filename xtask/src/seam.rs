@@ -18,7 +18,7 @@ const ENGINES: [&str; 9] = [
 const AT_THE_SEAM: [&str; 4] = ["suture-bundle", "suture-builder", "suture-host", "suture"];
 /// The ways to an engine through those crates.
 const NAMES: [&str; 6] =
-    ["engine::jvm", "engine::live", "Payload::Native", ".delta()", "Relocation", "PatchImage"];
+    ["engine::jvm", "engine::live", "Payload::Delta", ".delta()", "Relocation", "PatchImage"];
 
 /// Whether a path is in a crate above the seam.
 fn is_above(path: &str) -> bool {

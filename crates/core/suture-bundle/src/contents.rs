@@ -177,7 +177,7 @@ impl<'a> Contents<'a> {
 
     /// Each payload with its summary.
     pub fn into_payloads(self) -> Vec<(Payload, Facts)> {
-        let deltas = self.deltas.into_iter().map(|own| (Payload::Native(Box::new(own.delta)), own.facts));
+        let deltas = self.deltas.into_iter().map(|own| (Payload::Delta(Box::new(own.delta)), own.facts));
         deltas.chain(self.update.map(|own| (Payload::Update(own.update), own.facts))).collect()
     }
 }
@@ -205,7 +205,7 @@ impl BundledDelta {
             return Err(ContentsError::Misnamed { name: name.clone(), expected });
         }
         let (replaced, reported) = (delta.meta.sites.len(), delta.meta.report.changed.len());
-        if replaced != reported && delta.meta.jvm.is_none() {
+        if replaced != reported && !delta.meta.kind.is_jar() {
             return Err(ContentsError::Unreported { name: name.clone(), replaced, reported });
         }
         let facts = Facts::of(&delta, &id, content.len());

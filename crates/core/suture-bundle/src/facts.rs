@@ -199,7 +199,7 @@ impl Facts {
 
 /// The report names the replaced functions in the order of their sites. The methods of a jar are only in the report.
 fn functions(delta: &Delta) -> Vec<FunctionFact> {
-    if delta.meta.jvm.is_some() {
+    if delta.meta.kind.is_jar() {
         let method = |ChangedFunction { name, symbol, file, line, old_size, new_size, why }| FunctionFact {
             name,
             symbol,

@@ -15,7 +15,7 @@ use crate::update::{Update, UpdateError};
 #[derive(Debug, Clone)]
 pub enum Payload {
     /// A delta of machine code or of classes, for running processes.
-    Native(Box<Delta>),
+    Delta(Box<Delta>),
     /// Another version to install.
     Update(Update),
 }
@@ -59,13 +59,13 @@ impl Payload {
         }
         let delta = format::read(file)?;
         let facts = Facts::of(&delta, &format::id(file), file.len());
-        Ok((Self::Native(Box::new(delta)), facts))
+        Ok((Self::Delta(Box::new(delta)), facts))
     }
 
-    /// The delta, for the native engine.
+    /// The delta, for an engine.
     pub fn delta(&self) -> Option<&Delta> {
         match self {
-            Self::Native(delta) => Some(delta),
+            Self::Delta(delta) => Some(delta),
             Self::Update(_) => None,
         }
     }
@@ -86,7 +86,7 @@ impl Payload {
             (!is_library).then(|| name.split('.').next().unwrap_or_default().to_owned())
         };
         match self {
-            Self::Native(delta) => vec![Part {
+            Self::Delta(delta) => vec![Part {
                 id: facts.id.clone(),
                 old: facts.old_build_id.clone(),
                 new: facts.new_build_id.clone(),

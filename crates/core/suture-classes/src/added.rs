@@ -25,7 +25,7 @@ pub struct AddedMethod {
 
 /// Those of a delta, without the copies of `Link`.
 pub fn methods(delta: &Delta) -> Vec<AddedMethod> {
-    let added = delta.meta.jvm.iter().flat_map(|own| &own.added);
+    let added = delta.meta.kind.classes().into_iter().flat_map(|own| &own.added);
     let classes: Vec<_> = added
         .filter(|own| !own.name[names::package(&own.name).len()..].starts_with(SUFFIX_START))
         .filter_map(|own| Class::read(delta.content(own.content)?).ok())

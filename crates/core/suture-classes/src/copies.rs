@@ -15,7 +15,7 @@ pub type Prints = BTreeMap<String, Vec<String>>;
 /// Those of a delta.
 pub fn prints(delta: &Delta) -> Prints {
     let class = |symbol| Class::read(delta.content(symbol)?).ok();
-    let hosts = delta.meta.jvm.iter().flat_map(|own| &own.hosts).filter_map(|host| {
+    let hosts = delta.meta.kind.classes().into_iter().flat_map(|own| &own.hosts).filter_map(|host| {
         let (old, new) = (class(host.old)?, class(host.new)?);
         let replaced = old.methods.iter().filter(|own| new.method(&own.name, &own.descriptor) != Some(own));
         Some((host.name.clone(), replaced.map(print).collect()))

@@ -68,7 +68,7 @@ pub(crate) fn delta(
         content: store("new", &name, bytes),
         name: shown(&name),
     });
-    let jvm = Some(Box::new(Classes { hosts, added: added.collect(), conditions }));
+    let kind = suture_delta::Kind::Jar(Box::new(Classes { hosts, added: added.collect(), conditions }));
     let meta = Meta {
         schema: SCHEMA_JVM,
         tool: format!("suture {}", env!("CARGO_PKG_VERSION")),
@@ -80,8 +80,7 @@ pub(crate) fn delta(
         hooks: Hooks::default(),
         register_frames: None,
         exports: Vec::new(),
-        go: None,
-        jvm,
+        kind,
         report,
     };
     let mut delta = Delta { meta, sections, symbols, references: Vec::new() };

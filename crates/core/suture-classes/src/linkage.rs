@@ -120,7 +120,7 @@ fn descriptors(jars: [&Jar<&[u8]>; 2], versions: &Versions<'_>, findings: &mut F
 
 /// The conditions that follow from the classes of a delta. The comparison has only seen the jars and the JDK of its own machine.
 pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
-    let Some(classes) = &delta.meta.jvm else { return Vec::new() };
+    let Some(classes) = delta.meta.kind.classes() else { return Vec::new() };
     let read = |symbol| Class::read(delta.content(symbol)?).ok();
     let old: Vec<_> = classes.hosts.iter().filter_map(|host| read(host.old)).collect();
     let new =

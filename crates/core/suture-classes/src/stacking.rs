@@ -19,7 +19,7 @@ pub(crate) fn cover_bases(
     for (index, base) in below.iter().enumerate() {
         let (meta, id) = (&base.delta.meta, base.id.to_string());
         let is_in_order = below[..index].iter().map(|own| own.id.to_string()).eq(meta.on.iter().cloned());
-        let Some(classes) = meta.jvm.as_ref().filter(|_| meta.old.build_id == old.build_id && is_in_order)
+        let Some(classes) = meta.kind.classes().filter(|_| meta.old.build_id == old.build_id && is_in_order)
         else {
             let help = "give --base the patches of the old jar, the oldest first";
             findings.refuse(

@@ -10,7 +10,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::go::GoModule;
+use crate::Kind;
 pub use crate::range::Range;
 use crate::report::Report;
 pub use crate::schema::{
@@ -63,12 +63,9 @@ pub struct Meta {
     /// use them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exports: Vec<Export>,
-    /// What Go's runtime must be told, if the build is a Go program.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub go: Option<Box<GoModule<Target>>>,
-    /// Its classes, if the build is a jar.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub jvm: Option<Box<crate::jvm::Classes>>,
+    /// The kind of code in the builds.
+    #[serde(flatten)]
+    pub kind: Kind,
     /// The report for reviewers: changes, impact and verdict.
     pub report: Report,
 }
@@ -114,14 +111,14 @@ impl Delta {
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
         if !self.meta.report.already_run.is_empty()
-            || self.meta.go.as_ref().is_some_and(|go| go.plugins.is_some())
+            || self.meta.kind.go().is_some_and(|go| go.plugins.is_some())
         {
             SCHEMA_OLD_STATE
-        } else if self.meta.go.as_ref().is_some_and(|go| go.runtime.scheduler.is_some()) {
+        } else if self.meta.kind.go().is_some_and(|go| go.runtime.scheduler.is_some()) {
             SCHEMA_SCHEDULER
-        } else if let Some(classes) = &self.meta.jvm {
+        } else if let Some(classes) = self.meta.kind.classes() {
             if classes.conditions.is_empty() { SCHEMA_JVM } else { SCHEMA_OLD_STATE }
-        } else if self.meta.go.is_some()
+        } else if self.meta.kind.is_go()
             || relocations.clone().any(|relocation| relocation.kind == RelocationKind::Module32)
         {
             SCHEMA_GO

@@ -12,7 +12,7 @@ pub fn closed_to_probes(meta: &Meta) -> Option<String> {
     let (shown, rest) = names.split_at(names.len().min(NAMED_MAX));
     let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
     let remedy =
-        if meta.go.is_some() { "" } else { "; builds with -fcf-protection=branch have no such functions" };
+        if meta.kind.is_go() { "" } else { "; builds with -fcf-protection=branch have no such functions" };
     (!names.is_empty()).then(|| {
         format!(
             "set no probe (uprobe: perf, bpftrace) on the entry of {}{more} while the patch is on: it would crash the process{remedy}",

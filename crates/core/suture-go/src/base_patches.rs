@@ -132,14 +132,14 @@ impl<'s> Stack<'s> {
 
     /// Also a type without a descriptor has live values.
     fn changed_layouts(&self) -> Vec<Refusal> {
-        let now = self.full.meta.go.iter().flat_map(|go| &go.added);
+        let now = self.full.meta.kind.go().into_iter().flat_map(|go| &go.added);
         let changed = now.filter_map(|(name, layout)| {
             let was_other = |earlier: &&Earlier| {
                 earlier
                     .delta
                     .meta
-                    .go
-                    .as_ref()
+                    .kind
+                    .go()
                     .and_then(|go| go.added.get(name))
                     .is_some_and(|was| was != layout)
             };
@@ -284,7 +284,7 @@ impl<'s> Stack<'s> {
             }
         }
         for (base, earlier) in self.below.iter().enumerate() {
-            let methods = earlier.delta.meta.go.iter().flat_map(|go| &go.methods);
+            let methods = earlier.delta.meta.kind.go().into_iter().flat_map(|go| &go.methods);
             let code = methods.flat_map(|own| [own.through_interface, own.through_reflection]).flatten();
             values.extend(code.filter_map(|target| alike::place_of(self.below, base, target)));
         }

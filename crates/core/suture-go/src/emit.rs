@@ -204,8 +204,7 @@ impl Emitter<'_, '_> {
             hooks,
             register_frames: None,
             exports: Vec::new(),
-            go: Some(Box::new(module)),
-            jvm: None,
+            kind: suture_delta::Kind::Go(Box::new(module)),
             report: Report::default(),
         };
         Ok(Emitted { delta: self.object.into_delta(meta), carried, placed: self.placed })

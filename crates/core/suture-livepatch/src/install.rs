@@ -213,7 +213,7 @@ fn record(
             .or_else(of_base)
             .ok_or_else(|| LinkError::Malformed("a place of its module for Go".to_owned()))
     };
-    let go = meta.go.as_ref().map(|go| go.try_map(place).map(Box::new)).transpose()?;
+    let go = meta.kind.go().map(|go| go.try_map(place).map(Box::new)).transpose()?;
     Ok(Record {
         schema: RECORD_SCHEMA,
         id: order.id.to_owned(),

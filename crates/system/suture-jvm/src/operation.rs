@@ -108,7 +108,7 @@ impl Jvm {
 
     /// How a patch of the process differs from the delta with its id.
     pub fn difference(&self, patch: &Patch, delta: &Delta) -> Option<String> {
-        let (classes, listed) = (delta.meta.jvm.as_ref()?, self.record().ok()?.listing.added);
+        let (classes, listed) = (delta.meta.kind.classes()?, self.record().ok()?.listing.added);
         let is_same = classes.hosts.iter().map(|host| &host.name).eq(&patch.hosts)
             && classes.added.iter().all(|own| listed.get(&own.name) == Some(&digest(delta, own.content)));
         (!is_same).then(|| format!("the patch {:.16} has other classes than its delta", patch.id))

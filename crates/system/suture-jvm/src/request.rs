@@ -41,7 +41,7 @@ pub(crate) fn search(serial: u32) -> Vec<u8> {
 
 /// The conditions that the agent checks. Those of the delta come first, so they keep their indices.
 fn conditions(delta: &Delta) -> Vec<Condition> {
-    let stated = delta.meta.jvm.iter().flat_map(|classes| classes.conditions.clone());
+    let stated = delta.meta.kind.classes().into_iter().flat_map(|classes| classes.conditions.clone());
     stated.chain(suture_classes::link_conditions(delta)).collect()
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn change(serial: u32, listing: &Listing, deltas: &[(&str, &Delta)]) 
         out.bytes(patch.id.as_bytes());
         let delta = deltas.iter().find(|(id, _)| *id == patch.id).map(|(_, delta)| *delta);
         let (hosts, added) = delta
-            .and_then(|delta| delta.meta.jvm.as_ref())
+            .and_then(|delta| delta.meta.kind.classes())
             .map_or((&[][..], &[][..]), |own| (&own.hosts, &own.added));
         let content = |symbol| delta.and_then(|delta| delta.content(symbol)).unwrap_or_default();
         out.list(hosts, |out, host| {

@@ -59,7 +59,7 @@ pub(crate) fn plan(
     let found = subject(target, &request.patch, bias);
     let image = found.and_then(|(_, image)| image);
     let is_for_go = match request.patch {
-        Patch::Delta { delta, .. } => delta.meta.go.is_some(),
+        Patch::Delta { delta, .. } => delta.meta.kind.is_go(),
         Patch::Id(_) => image.is_some_and(|image| image.record.go.is_some()),
     };
     if adds_code(request.goal, image)
@@ -90,7 +90,7 @@ pub(crate) fn plan(
             }
             let module = module.ok_or(Refusal::NotApplied)?;
             check_address_range(delta, module)?;
-            if let Some(own) = &delta.meta.go {
+            if let Some(own) = delta.meta.kind.go() {
                 go::await_start(target, &own.runtime, module.bias, deadline)?;
             }
             check_base_patches(target, delta, module, leaving, request.beside)?;
@@ -248,7 +248,7 @@ fn prepare(
     let prelude = stubs::prelude();
     let uid = sys::effective_uid();
     let user = sys::user_name(uid).unwrap_or_default();
-    let is_go = delta.meta.go.is_some();
+    let is_go = delta.meta.kind.is_go();
     let errno = if is_go { None } else { errno(target, scope) };
     let with_copies = overwrites::with_copies(delta, module.bias, scope)?;
     let delta = with_copies.as_ref().unwrap_or(delta);

@@ -50,7 +50,7 @@ fn show_code(
     id: &DeltaId,
     console: &Console,
 ) -> Result<(), Failure> {
-    if delta.meta.jvm.is_some() {
+    if delta.meta.kind.is_jar() {
         return Err(Failure::usage("--disasm shows machine code, and the delta has classes")
             .help("compare the two jars with `javap -c -p`"));
     }

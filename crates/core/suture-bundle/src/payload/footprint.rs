@@ -26,8 +26,9 @@ pub(super) fn of(delta: &Delta, closes: &[String]) -> Footprint {
         Target::Symbol(symbol) => Some((format!("export {}", export.name), &*export.name, symbol)),
         Target::Reference(_) => None,
     });
-    let hosts = meta.jvm.iter().flat_map(|own| &own.hosts).map(|host| (&host.name, host.new));
-    let added = meta.jvm.iter().flat_map(|own| &own.added).map(|class| (&class.name, class.content));
+    let hosts = meta.kind.classes().into_iter().flat_map(|own| &own.hosts).map(|host| (&host.name, host.new));
+    let added =
+        meta.kind.classes().into_iter().flat_map(|own| &own.added).map(|class| (&class.name, class.content));
     // What a patch has under its own name meets no other patch.
     let classes = hosts.chain(added).filter(|(name, _)| !name.contains("$$s"));
     let classes = classes.map(|(name, content)| (format!("class {name}"), name.as_str(), content));
@@ -54,7 +55,7 @@ pub(super) fn of(delta: &Delta, closes: &[String]) -> Footprint {
     relies_on.extend(files().filter(|_| calls_own_build).map(unit));
     // Two patches of Go would each bring a copy of a new type, and the runtime would tell them apart.
     for names in [&mut affects, &mut relies_on] {
-        names.extend(meta.go.as_ref().map(|_| "the tables of Go's runtime".to_owned()));
+        names.extend(meta.kind.go().map(|_| "the tables of Go's runtime".to_owned()));
     }
     Footprint {
         closes: closes.iter().cloned().collect(),

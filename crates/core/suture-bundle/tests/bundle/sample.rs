@@ -53,8 +53,7 @@ pub(crate) fn delta(program: &str, build_id: &str, code: &[u8; 16]) -> Delta {
         overwrites: vec![limits],
         hooks: Hooks { pre_apply: Some(0), ..Hooks::default() },
         register_frames: None,
-        go: None,
-        jvm: None,
+        kind: suture_delta::Kind::Native,
         exports: Vec::new(),
         report: Report {
             verdict: Verdict::Hot,

@@ -20,7 +20,7 @@ impl Delta {
         let meta = &self.meta;
         let are_jars = [meta.old.kind, meta.new.kind].map(|kind| kind == BuildKind::Jar);
         let is_sound =
-            meta.jvm.as_deref().map_or(are_jars == [false; 2], |Classes { hosts, added, .. }| {
+            meta.kind.classes().map_or(are_jars == [false; 2], |Classes { hosts, added, .. }| {
                 let mut symbols = hosts
                     .iter()
                     .flat_map(|host| [host.old, host.new])
@@ -31,7 +31,7 @@ impl Delta {
                     && !hosts.is_empty()
                     && symbols.all(|symbol| self.content(symbol).is_some())
                     && indices.all(|index| (*index as usize) < added.len())
-                    && (meta.go.is_none() && meta.hooks == Hooks::default())
+                    && meta.hooks == Hooks::default()
                     && meta.sites.len() + meta.overwrites.len() + meta.exports.len() + self.references.len()
                         == 0
             });

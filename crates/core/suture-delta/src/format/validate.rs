@@ -345,7 +345,7 @@ impl Delta {
 
     /// Checks that the patcher writes only into the delta's own variables and into the old build.
     fn check_go(&self) -> Result<(), Rule> {
-        let Some(go) = &self.meta.go else { return Ok(()) };
+        let Some(go) = self.meta.kind.go() else { return Ok(()) };
         let has_room = go.itabs.is_empty() || go.itab_table.is_some();
         if !go.runtime.has_plausible_layouts()
             || !has_room

@@ -64,8 +64,7 @@ fn everything_meta() -> Meta {
         }],
         hooks: Hooks { pre_apply: Some(0), ..Hooks::default() },
         register_frames: None,
-        go: None,
-        jvm: None,
+        kind: suture_delta::Kind::Native,
         exports: Vec::new(),
         report: Report { verdict: Verdict::Hot, changed: vec![changed], ..Report::default() },
     }

@@ -93,8 +93,7 @@ fn emit_with(
         hooks,
         register_frames,
         exports,
-        go: None,
-        jvm: None,
+        kind: suture_delta::Kind::Native,
         report,
     };
     let carried = emitter.carried();

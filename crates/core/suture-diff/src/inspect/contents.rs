@@ -63,7 +63,7 @@ pub(super) fn replaced(delta: &Delta, text: &mut Page) {
 
 /// The classes of a delta for a jar.
 pub(super) fn classes(delta: &Delta, text: &mut Page) {
-    let Some(classes) = &delta.meta.jvm else { return };
+    let Some(classes) = delta.meta.kind.classes() else { return };
     super::findings::changed(&delta.meta.report, text);
     text.heading("classes");
     let hosts = classes.hosts.iter().map(|host| (&host.name, host.new, "replaced"));

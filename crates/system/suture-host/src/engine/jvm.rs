@@ -27,7 +27,7 @@ pub(super) struct Classes;
 
 impl Engine for Classes {
     fn takes(&self, delta: &Delta) -> bool {
-        delta.meta.jvm.is_some()
+        delta.meta.kind.is_jar()
     }
 
     fn modules(&self, target: &TargetProcess) -> Vec<Module> {
@@ -101,7 +101,7 @@ fn refusal(suture_jvm::Refusal { code, why, help }: suture_jvm::Refusal) -> Refu
 
 fn wanted<'p>(part: &Part<'p>) -> Option<Wanted<'p>> {
     match *part {
-        Part::Delta(delta, id) => delta.meta.jvm.is_some().then_some(Wanted { id, delta: Some(delta) }),
+        Part::Delta(delta, id) => delta.meta.kind.is_jar().then_some(Wanted { id, delta: Some(delta) }),
         Part::Id(id) => Some(Wanted { id, delta: None }),
         Part::Every => Some(Wanted { id: "", delta: None }),
     }
@@ -122,7 +122,7 @@ fn operate(
     pid: i32,
     timeout: Duration,
 ) -> Option<Vec<Row>> {
-    let is_for_jar = |part: &&Part<'_>| matches!(part, Part::Delta(delta, _) if delta.meta.jvm.is_some());
+    let is_for_jar = |part: &&Part<'_>| matches!(part, Part::Delta(delta, _) if delta.meta.kind.is_jar());
     let jvm = Jvm::of(pid);
     // A record that can't be read may have any patch. The operation then says so.
     let may_concern =
@@ -189,7 +189,7 @@ fn other_builds(bundles: &[Patch], jvm: &Jvm) -> Vec<OtherBuild> {
     let (jars, mut found) = (jvm.jars(), Vec::new());
     for (bundle, patch) in bundles.iter().enumerate() {
         let of_jars = patch.payloads.iter().filter_map(|(payload, facts)| {
-            Some((payload.delta().filter(|own| own.meta.jvm.is_some())?, facts))
+            Some((payload.delta().filter(|own| own.meta.kind.is_jar())?, facts))
         });
         let of_jars: Vec<_> = of_jars
             .map(|(delta, facts)| (facts, jvm.copies(&facts.id, &suture_classes::copies::prints(delta))))

@@ -26,7 +26,7 @@ pub(super) struct Native;
 
 impl Engine for Native {
     fn takes(&self, delta: &Delta) -> bool {
-        delta.meta.jvm.is_none()
+        !delta.meta.kind.is_jar()
     }
 
     fn modules(&self, target: &TargetProcess) -> Vec<Module> {

@@ -39,7 +39,7 @@ pub(super) fn operate(
             _ => None,
         };
         let leaves_nothing = matches!(part, Some(Part::Delta(delta, _))
-            if delta.meta.go.is_none() && delta.meta.report.already_run.is_empty());
+            if !delta.meta.kind.is_go() && delta.meta.report.already_run.is_empty());
         let may_be_on = matches!(outcome.end, End::Done | End::Already) && goal != Goal::Revert;
         let old_code =
             if may_be_on && !leaves_nothing { lasting_old_code(&Native, pid, patch) } else { Vec::new() };

@@ -127,7 +127,15 @@ impl<'d> Piece<'d> {
             // In the larger code models, the delta has distances of the old build in place of gaps.
             None if self.delta.offset_table().is_some() => REWRITTEN,
             // In Go, it may load the address of an itab that the build names directly.
-            None if self.delta.meta.go.iter().flat_map(|go| &go.itabs).any(|itab| !itab.uses.is_empty()) => {
+            None if self
+                .delta
+                .meta
+                .kind
+                .go()
+                .into_iter()
+                .flat_map(|go| &go.itabs)
+                .any(|itab| !itab.uses.is_empty()) =>
+            {
                 REWRITTEN
             }
             None => Proof::Absent,

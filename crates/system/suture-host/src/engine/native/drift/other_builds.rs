@@ -68,7 +68,7 @@ pub(in crate::engine) fn other_builds(
 ) -> Vec<OtherBuild> {
     let patches = bundles.iter().map(|bundle| {
         bundle.payloads.iter().filter_map(|(payload, facts)| {
-            Some((&*facts.id, payload.delta().filter(|delta| delta.meta.jvm.is_none())?))
+            Some((&*facts.id, payload.delta().filter(|delta| !delta.meta.kind.is_jar())?))
         })
     });
     let patches: Vec<Vec<Patch<'_>>> = patches.map(Iterator::collect).collect();
