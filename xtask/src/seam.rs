@@ -3,7 +3,8 @@
 use crate::source::{Source, find};
 
 /// The crates that know how a process is patched.
-const ENGINES: [&str; 9] = [
+const ENGINES: [&str; 10] = [
+    "suture-change",
     "suture-classes",
     "suture-classfile",
     "suture-jvm",

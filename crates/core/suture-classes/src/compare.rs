@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use sha2::{Digest as _, Sha256};
+use suture_change::{Comparison, DataAction, Options};
 use suture_classfile::access::STATIC;
 use suture_classfile::{Class, shown};
 use suture_delta::RefusalCode::{NoDifference, UnreadableCode, UnrelatedBuilds};
 use suture_delta::Report;
 use suture_delta::model::{BuildKind, BuildRef, Range};
 use suture_delta::report::Verdict;
-use suture_diff::{Comparison, DataAction, Options};
 use suture_text::page::listed;
 
 use crate::findings::{Findings, RESTART};

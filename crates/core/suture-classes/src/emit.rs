@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use suture_change::Options;
 use suture_classfile::{Error, shown};
 use suture_delta::jvm::{AddedClass, Classes, Condition, HostClass};
 use suture_delta::model::{BuildRef, Hooks, Meta, SCHEMA_JVM, Section, SectionKind, Symbol, SymbolKind};
 use suture_delta::{Delta, Report};
-use suture_diff::Options;
 
 use crate::lower::Lowered;
 use crate::versions::{Versions, lineage};

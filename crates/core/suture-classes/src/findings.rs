@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use suture_change::Options;
 use suture_classfile::Class;
 use suture_delta::jvm::{Condition, Fact};
 use suture_delta::{Refusal, RefusalCode};
-use suture_diff::Options;
 
 use crate::names;
 

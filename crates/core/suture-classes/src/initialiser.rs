@@ -1,12 +1,12 @@
 //! Splits a static initialiser into statements, and finds those that only set up added fields.
 
+use suture_change::{DataAction, Options};
 use suture_classfile::access::ENUM;
 use suture_classfile::descriptor::{parameter_slots, slots, split};
 use suture_classfile::opcode::{
     GETFIELD, GETSTATIC, INVOKESTATIC, NEW, NEWARRAY, PUTFIELD, PUTSTATIC, RETURN,
 };
 use suture_classfile::{Class, Code, Instruction, Member, Type, shown};
-use suture_diff::{DataAction, Options};
 
 use crate::names::{self, INITIALISER};
 

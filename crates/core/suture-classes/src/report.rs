@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use suture_change::critical::{self, Listing, Start};
 use suture_classfile::access::{PRIVATE, STATIC};
 use suture_classfile::opcode::{INVOKEINTERFACE, INVOKEVIRTUAL};
 use suture_classfile::{Class, Method, shown};
 use suture_delta::jvm::{Condition, Fact};
 use suture_delta::report::{AlreadyRun, ChangedFunction, DataChange, FunctionRef};
 use suture_delta::{RefusalCode, Report};
-use suture_diff::critical::{self, Listing, Start};
 
 use crate::findings::Findings;
 use crate::lower::Lowered;

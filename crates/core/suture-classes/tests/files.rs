@@ -135,7 +135,7 @@ fn no_damaged_class_makes_the_comparison_panic() {
         let jars = if round % 3 == 0 { [&changed[..], &sound] } else { [&sound[..], &changed] };
         let compared = suture_classes::compare(
             suture_classes::Input { jars, library: &|_| None },
-            &suture_diff::Options::default(),
+            &suture_change::Options::default(),
         );
         deltas += usize::from(compared.is_ok_and(|own| own.delta.is_some()));
     }

@@ -28,7 +28,6 @@ use crate::matching;
 use crate::names;
 use crate::options::Options;
 use crate::side::{EntityKind, Side};
-use suture_delta::model::Delta;
 use suture_delta::probes;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
@@ -37,28 +36,15 @@ use emission::Order;
 use transient::Transient;
 
 pub use crate::debug_pair::Debug;
+pub use suture_change::Comparison;
 
-/// The result of a comparison.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Comparison {
-    /// The verdict and the findings.
-    pub report: Report,
-    /// The delta; `None` if the change was refused.
-    pub delta: Option<Delta>,
-}
-
-impl Comparison {
-    /// Sets the text of the refusal for unreadable debug information, if there is one. `cause`
-    /// names the build and the error.
-    #[must_use]
-    pub fn because_unreadable(mut self, cause: &str, help: &str) -> Self {
-        let is_meant =
-            |refusal: &&mut Refusal| refusal.code == RefusalCode::NoDebugInfo && refusal.symbol.is_empty();
-        if let Some(refusal) = self.report.refusals.iter_mut().find(is_meant) {
-            (refusal.message, refusal.help) = (cause.to_owned(), help.to_owned());
-            (self.report.verdict, self.report.reasons) = classify(&self.report);
-        }
-        self
+/// Sets the text of the refusal for unreadable debug information, if there is one. `cause` names the build and the error.
+pub fn explain_unreadable(report: &mut Report, cause: &str, help: &str) {
+    let is_meant =
+        |refusal: &&mut Refusal| refusal.code == RefusalCode::NoDebugInfo && refusal.symbol.is_empty();
+    if let Some(refusal) = report.refusals.iter_mut().find(is_meant) {
+        (refusal.message, refusal.help) = (cause.to_owned(), help.to_owned());
+        (report.verdict, report.reasons) = classify(report);
     }
 }
 

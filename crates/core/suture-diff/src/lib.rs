@@ -15,11 +15,10 @@
 #![forbid(unsafe_code)]
 
 pub mod base_patches;
+pub mod calls;
 pub mod classify;
 pub mod compare;
-pub mod critical;
 pub mod frames;
-pub mod impact;
 pub mod inspect;
 pub mod options;
 pub mod ready;
@@ -35,7 +34,6 @@ mod emit;
 mod equivalence;
 mod fields;
 mod matching;
-mod names;
 mod one_past_end;
 mod pairs;
 mod referent;
@@ -46,3 +44,5 @@ mod xrefs;
 
 pub use compare::{Comparison, Debug, compare};
 pub use options::{DataAction, Earlier, Options};
+use suture_change::names;
+pub use suture_change::{critical, impact};

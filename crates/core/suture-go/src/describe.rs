@@ -87,7 +87,7 @@ pub(crate) fn describe(
 fn follow(programs: [&Program<'_, '_>; 2], starts: &[Vec<Start>; 2], options: &Options, report: &mut Report) {
     let reach =
         |side: usize| Reach { build: programs[side].build, sources: programs[side], starts: &starts[side] };
-    critical::follow([reach(0), reach(1)], &options.marks, report);
+    critical::follow([reach(0), reach(1)], suture_diff::calls::scan, &options.marks, report);
     let old = programs[0];
     let addresses = starts[0].iter().map(|start| start.address).collect::<HashSet<_>>();
     let taken = old

@@ -75,14 +75,12 @@ pub fn compare(old: &BuildFile<'_>, new: &BuildFile<'_>, options: &Options) -> R
     let (old_sections, new_sections) = (DebugSections::load(&old_build), DebugSections::load(&new_build));
     let (old_info, new_info) = (debug_info(&old_sections), debug_info(&new_sections));
     let debug = Debug { old: old_info.as_ref().ok(), new: new_info.as_ref().ok() };
-    let comparison = compare::compare(&old_build, &new_build, debug, options);
+    let mut comparison = compare::compare(&old_build, &new_build, debug, options);
     let unreadable = old_info.as_ref().err().map(|cause| ("old", cause));
-    Ok(match unreadable.or(new_info.as_ref().err().map(|cause| ("new", cause))) {
-        Some((role, (why, help))) => {
-            comparison.because_unreadable(&format!("in the {role} build {why}"), help)
-        }
-        None => comparison,
-    })
+    if let Some((role, (why, help))) = unreadable.or(new_info.as_ref().err().map(|cause| ("new", cause))) {
+        compare::explain_unreadable(&mut comparison.report, &format!("in the {role} build {why}"), help);
+    }
+    Ok(comparison)
 }
 
 /// The debug information of a build, or why it can't be read and what to do.

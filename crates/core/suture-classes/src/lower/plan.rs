@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use suture_change::Options;
 use suture_classfile::access::{ABSTRACT, FINAL, PRIVATE, STATIC};
 use suture_classfile::{Class, Method};
-use suture_diff::Options;
 
 use crate::fields::Starts;
 use crate::forwarding::Forwarded;

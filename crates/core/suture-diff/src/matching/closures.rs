@@ -107,7 +107,7 @@ impl Numbered<'_, '_, '_> {
         if open.is_empty() {
             return;
         }
-        let graph = CallGraph::new(self.old.build);
+        let graph = CallGraph::new(self.old.build, crate::calls::scan);
         let is_taken = |id: &EntityId| graph.is_address_taken(self.old.entity(*id).address);
         let taken =
             open.into_iter().filter_map(|(left, beside)| Some((left.into_iter().find(is_taken)?, beside)));

@@ -2,6 +2,7 @@
 
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{ChangedFunction, CriticalPath, Impact, Report, Verdict};
+use suture_diff::calls::scan;
 use suture_diff::classify::classify;
 use suture_diff::critical::{Marked, Marks, Start, critical_paths, unmatched};
 use suture_diff::impact::CallGraph;
@@ -51,7 +52,7 @@ fn address(build: &Build<'_>, name: &str) -> u64 {
 
 fn impact(program: &Program, name: &str) -> Impact {
     let build = Build::parse(&program.bytes).unwrap();
-    CallGraph::new(&build).impact(address(&build, name)).unwrap()
+    CallGraph::new(&build, scan).impact(address(&build, name)).unwrap()
 }
 
 #[test]
@@ -105,7 +106,7 @@ fn parts_belong_to_their_function() {
     assert!(build.symbols().iter().any(|symbol| symbol.name == "check.cold"), "nothing was split off");
     assert_eq!(impact(&program, "fail").callers, ["check"]);
     assert_eq!(impact(&program, "check").callers, ["main"]);
-    let graph = CallGraph::new(&build);
+    let graph = CallGraph::new(&build, scan);
     assert_eq!(graph.impact(address(&build, "check.cold")).unwrap().function, "check");
 }
 
@@ -119,12 +120,12 @@ fn rust_names_are_shown_as_written() {
     let program = compile("rustc", &["-g"], ("calls.rs", source));
     let build = Build::parse(&program.bytes).unwrap();
     let leaf = build.symbols().iter().find(|symbol| symbol.name.contains("calls4leaf")).unwrap();
-    let impact = CallGraph::new(&build).impact(leaf.address).unwrap();
+    let impact = CallGraph::new(&build, scan).impact(leaf.address).unwrap();
     assert_eq!(impact.function, "calls::leaf");
     assert_eq!(impact.callers, ["<calls::Runner as calls::Run>::run"]);
     let run =
         build.symbols().iter().find(|symbol| symbol.name.contains("Runner") && symbol.name.contains("3run"));
-    let run = CallGraph::new(&build).impact(run.unwrap().address).unwrap();
+    let run = CallGraph::new(&build, scan).impact(run.unwrap().address).unwrap();
     assert!(run.only_by_pointer, "{run:?}");
 }
 
@@ -157,7 +158,7 @@ fn paths(changed: &[&str]) -> Vec<(String, String, String, Vec<String>)> {
     let start = |name: &&str| Start { address: address(&build, name), reads: None };
     let changed: Vec<Start> = changed.iter().map(start).collect();
     let marks = Marks::parse(MARKS).unwrap();
-    let graph = CallGraph::new(&build);
+    let graph = CallGraph::new(&build, scan);
     let marked = Marked::find(&graph, &Inlined::default(), &marks, &files_of);
     let found = critical_paths(&graph, &marked, &changed);
     found.into_iter().map(|path| (path.marked, path.mark, path.pattern, path.path)).collect()
@@ -296,7 +297,7 @@ fn unmatched_patterns_are_reported() {
     let nothing = Inlined::default();
     let found = builds
         .each_ref()
-        .map(|build| Marked::find(&CallGraph::new(build), &nothing, &marks, &|_| Vec::new()));
+        .map(|build| Marked::find(&CallGraph::new(build, scan), &nothing, &marks, &|_| Vec::new()));
     let lost: Vec<_> =
         unmatched(&found).into_iter().map(|lost| (lost.mark, lost.pattern, lost.line)).collect();
     let row = |mark: &str, pattern: &str, line| (mark.to_owned(), pattern.to_owned(), line);

@@ -10,7 +10,6 @@
 
 mod inlined;
 mod reach;
-mod scan;
 
 use std::collections::{HashMap, HashSet};
 
@@ -21,7 +20,9 @@ use crate::names;
 use suture_delta::report::Impact;
 
 use inlined::Copies;
-use scan::Scan;
+
+/// Decodes a build. Returns the callers with their callees, and the functions whose address is taken.
+pub type Scanner = fn(&Build<'_>, &CallGraph<'_>) -> (Vec<(u32, u32)>, Vec<u32>);
 
 /// The call graph of one build. Its nodes are the functions, by their index, and after them the
 /// copies.
@@ -73,12 +74,12 @@ impl Edges {
 
 impl<'d> CallGraph<'d> {
     /// Reads the code of `build`.
-    pub fn new(build: &Build<'d>) -> Self {
-        Self::with_inlined(build, &Inlined::default())
+    pub fn new(build: &Build<'d>, scan: Scanner) -> Self {
+        Self::with_inlined(build, &Inlined::default(), scan)
     }
 
     /// The same with copies of inlined functions as nodes.
-    pub fn with_inlined(build: &Build<'d>, inlined: &Inlined) -> Self {
+    pub fn with_inlined(build: &Build<'d>, inlined: &Inlined, scan: Scanner) -> Self {
         let (functions, aliases, extents) = functions(build);
         let mut graph = Self {
             functions,
@@ -90,7 +91,7 @@ impl<'d> CallGraph<'d> {
         };
         let (copies, insides) = Copies::find(&graph, inlined);
         graph.copies = copies;
-        let Scan { mut calls, taken } = scan::scan(build, &graph);
+        let (mut calls, taken) = scan(build, &graph);
         calls.extend(insides);
         for function in taken {
             if let Some(function) = graph.functions.get_mut(function as usize) {
@@ -154,20 +155,25 @@ impl<'d> CallGraph<'d> {
     }
 
     /// Whether a pointer may lead to the function at `address`.
-    pub(crate) fn is_address_taken(&self, address: u64) -> bool {
+    pub fn is_address_taken(&self, address: u64) -> bool {
         let function = self.at(address).and_then(|function| self.functions.get(function as usize));
         function.is_some_and(|function| function.address_taken)
     }
 
+    /// The pieces of code in ascending order: first address, one past the last, and function.
+    pub fn extents(&self) -> &[(u64, u64, u32)] {
+        &self.extents
+    }
+
     /// The function to which the code at `address` belongs.
-    pub(crate) fn at(&self, address: u64) -> Option<u32> {
+    pub fn at(&self, address: u64) -> Option<u32> {
         let next = self.extents.partition_point(|(start, ..)| *start <= address);
         let (_, end, function) = self.extents.get(next.checked_sub(1)?)?;
         (address < *end).then_some(*function)
     }
 
     /// The function whose entry is at `address`.
-    fn entry(&self, address: u64) -> Option<u32> {
+    pub fn entry(&self, address: u64) -> Option<u32> {
         let function = self.at(address)?;
         (self.functions.get(function as usize)?.address == address).then_some(function)
     }

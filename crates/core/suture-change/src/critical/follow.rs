@@ -7,7 +7,7 @@ use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, FunctionInfo, Inlined};
 
 use super::{Marked, Marks, Start, critical_paths, unmatched};
-use crate::impact::CallGraph;
+use crate::impact::{CallGraph, Scanner};
 
 /// One build, and its functions that count as changed.
 #[derive(Clone, Copy)]
@@ -48,8 +48,8 @@ impl Sources for Option<&DebugInfo<'_>> {
 }
 
 /// Adds to `report` the callers in the old build, and the marked functions on a call path in either build.
-pub fn follow(builds: [Reach<'_, '_>; 2], marks: &Marks, report: &mut Report) {
-    let graph = |side: usize, inlined: &Inlined| CallGraph::with_inlined(builds[side].build, inlined);
+pub fn follow(builds: [Reach<'_, '_>; 2], scan: Scanner, marks: &Marks, report: &mut Report) {
+    let graph = |side: usize, inlined: &Inlined| CallGraph::with_inlined(builds[side].build, inlined, scan);
     follow_graphs(
         builds.map(|reach| Side { sources: reach.sources, starts: reach.starts }),
         &graph,

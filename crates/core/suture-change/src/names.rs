@@ -8,16 +8,16 @@ use std::fmt::{self, Write};
 
 use suture_elf::linkage_name::without_llvm_suffix;
 
-pub(crate) use suture_elf::demangle;
+pub use suture_elf::demangle;
 
 /// A linkage name without numbers and hashes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Key {
+pub struct Key {
     /// Name without suffixes.
-    pub(crate) base: String,
+    pub base: String,
     /// Suffixes that name a kind of clone, without their numbers: `constprop`, `part`, `isra`,
     /// `cold`.
-    pub(crate) clones: Vec<&'static str>,
+    pub clones: Vec<&'static str>,
 }
 
 /// Suffixes by which compilers name a function made from another.
@@ -25,7 +25,7 @@ const CLONES: [&str; 8] =
     ["constprop", "part", "isra", "cold", "lto_priv", "specialized", "resolver", "warm"];
 
 /// The key of a linkage name.
-pub(crate) fn key(name: &str) -> Key {
+pub fn key(name: &str) -> Key {
     let mut clones = Vec::new();
     let base = strip_clones(name, &mut clones);
     clones.retain(|clone| *clone != "lto_priv");
@@ -54,7 +54,7 @@ fn path_of_rust(name: &str) -> Option<String> {
 }
 
 /// The linkage name of the original of a clone or part. Other names are returned unchanged.
-pub(crate) fn original(name: &str) -> &str {
+pub fn original(name: &str) -> &str {
     strip_clones(name, &mut Vec::new())
 }
 
@@ -75,18 +75,18 @@ fn strip_clones<'n>(name: &'n str, clones: &mut Vec<&'static str>) -> &'n str {
 }
 
 /// Whether the name is mangled by rustc, and so identifies both path and instance.
-pub(crate) fn is_rust(name: &str) -> bool {
+pub fn is_rust(name: &str) -> bool {
     let name = without_llvm_suffix(name);
     name.starts_with("_R") || strip_rust_hash(name).len() < name.len()
 }
 
 /// Whether the name is that of a thunk (Itanium C++ ABI, 5.1.4.1).
-pub(crate) fn is_thunk(name: &str) -> bool {
+pub fn is_thunk(name: &str) -> bool {
     ["_ZTh", "_ZTv", "_ZTc"].iter().any(|thunk| name.starts_with(thunk))
 }
 
 /// Name of the function of which this is a fragment, as the compiler spelled it.
-pub(crate) fn fragment_parent(name: &str) -> Option<&str> {
+pub fn fragment_parent(name: &str) -> Option<&str> {
     // Fast path: this is called often for every name, and few match.
     if !name.ends_with(|last: char| last == 'd' || last.is_ascii_digit()) {
         return None;
@@ -97,7 +97,7 @@ pub(crate) fn fragment_parent(name: &str) -> Option<&str> {
 
 /// Whether the name stands for content and not for an identity: rustc's and LLVM's names of
 /// anonymous constants, and labels of the assembler, which some linkers keep.
-pub(crate) fn is_content(name: &str) -> bool {
+pub fn is_content(name: &str) -> bool {
     name.starts_with(".L")
         || name.starts_with("anon.")
         || name.starts_with("alloc_")
@@ -110,50 +110,50 @@ pub(crate) fn is_content(name: &str) -> bool {
 
 /// A constant in glibc's start-up code that precedes the constants of many programs. Only the C
 /// library reads it, by name. mold marks it as local.
-pub(crate) const START_MARK: &str = "_IO_stdin_used";
+pub const START_MARK: &str = "_IO_stdin_used";
 
 /// Whether it is a table that the linker makes for the loader, and no object of the program. gold
 /// gives them a size.
-pub(crate) fn is_of_linker(name: &str) -> bool {
+pub fn is_of_linker(name: &str) -> bool {
     matches!(name, "_DYNAMIC" | "_GLOBAL_OFFSET_TABLE_" | "_PROCEDURE_LINKAGE_TABLE_")
 }
 
 /// The function for which clang has made the table of this name.
-pub(crate) fn table_user(name: &str) -> Option<&str> {
+pub fn table_user(name: &str) -> Option<&str> {
     let user = ["reltable.", "switch.table."].iter().find_map(|prefix| name.strip_prefix(prefix))?;
     let number = |end: &str| !end.is_empty() && end.bytes().all(|byte| byte.is_ascii_digit());
     Some(user.rsplit_once('.').filter(|(_, end)| number(end)).map_or(user, |(user, _)| user))
 }
 
 /// Whether it is a class's table of virtual functions, or the table of those tables.
-pub(crate) fn is_class_table(name: &str) -> bool {
+pub fn is_class_table(name: &str) -> bool {
     name.starts_with("_ZTV") || name.starts_with("_ZTT")
 }
 
 /// Whether it is the name of a type in its type information.
-pub(crate) fn is_type_name(name: &str) -> bool {
+pub fn is_type_name(name: &str) -> bool {
     name.starts_with("_ZTS")
 }
 
 /// Whether it is a C++ vtable, type information or type name. Code never takes the end address of
 /// these.
-pub(crate) fn is_of_class(name: &str) -> bool {
+pub fn is_of_class(name: &str) -> bool {
     is_class_table(name) || name.starts_with("_ZTI") || is_type_name(name)
 }
 
 /// Whether it is the guard of a static local. A guard follows its variable, and its address always
 /// means the guard.
-pub(crate) fn is_guard(name: &str) -> bool {
+pub fn is_guard(name: &str) -> bool {
     name.starts_with("_ZGV")
 }
 
 /// Name of the static local that it guards.
-pub(crate) fn guarded(guard: &str) -> Option<String> {
+pub fn guarded(guard: &str) -> Option<String> {
     guard.strip_prefix("_ZGV").map(|rest| format!("_Z{rest}"))
 }
 
 /// Name of the class whose table it is.
-pub(crate) fn class_of_table(name: &str) -> Option<String> {
+pub fn class_of_table(name: &str) -> Option<String> {
     let shown = demangle(name);
     let (_, class) = shown.split_once('(').filter(|_| is_class_table(name))?;
     class.strip_suffix(")}").map(str::to_owned)
@@ -161,7 +161,7 @@ pub(crate) fn class_of_table(name: &str) -> Option<String> {
 
 /// Whether two linkage names are the same, except for the number that LLVM gives a local function
 /// when it makes it known to other modules.
-pub(crate) fn same_linkage(a: &str, b: &str) -> bool {
+pub fn same_linkage(a: &str, b: &str) -> bool {
     without_llvm_suffix(a) == without_llvm_suffix(b)
 }
 

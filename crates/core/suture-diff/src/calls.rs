@@ -4,21 +4,21 @@ use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
 use suture_elf::relocations::kind;
 use suture_elf::{Build, Slot};
 
-use super::CallGraph;
+use crate::impact::CallGraph;
 
 /// The unsorted results of a scan.
 #[derive(Debug, Default)]
-pub(super) struct Scan {
+struct Scan {
     /// Caller and callee.
-    pub(super) calls: Vec<(u32, u32)>,
+    calls: Vec<(u32, u32)>,
     /// Functions whose address is taken.
-    pub(super) taken: Vec<u32>,
+    taken: Vec<u32>,
 }
 
-/// Reads all code and data of `build`.
-pub(super) fn scan(build: &Build<'_>, graph: &CallGraph<'_>) -> Scan {
+/// The [`Scanner`](crate::impact::Scanner) for x86-64.
+pub fn scan(build: &Build<'_>, graph: &CallGraph<'_>) -> (Vec<(u32, u32)>, Vec<u32>) {
     let mut scan = Scan::default();
-    for (start, end, function) in &graph.extents {
+    for (start, end, function) in graph.extents() {
         let Some(code) = build.read(*start, end - start) else { continue };
         let mut decoder = Decoder::with_ip(64, code, *start, DecoderOptions::NONE);
         let mut instruction = Instruction::default();
@@ -28,7 +28,7 @@ pub(super) fn scan(build: &Build<'_>, graph: &CallGraph<'_>) -> Scan {
         }
     }
     scan.data(build, graph);
-    scan
+    (scan.calls, scan.taken)
 }
 
 impl Scan {

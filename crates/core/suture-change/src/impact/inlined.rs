@@ -65,7 +65,7 @@ impl Copies {
 
 impl CallGraph<'_> {
     /// The innermost copy to which the code at `address` belongs.
-    pub(super) fn copy_at(&self, address: u64) -> Option<u32> {
+    pub fn copy_at(&self, address: u64) -> Option<u32> {
         let pieces = &self.copies.pieces;
         let next = pieces.partition_point(|(start, ..)| *start <= address);
         let (_, end, node) = pieces.get(next.checked_sub(1)?)?;

@@ -1,0 +1,51 @@
+//! The patch author's options for a comparison.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::critical::Marks;
+use serde::{Deserialize, Serialize};
+use suture_delta::format::DeltaId;
+use suture_delta::model::Delta;
+
+/// The action for a writable object whose initial value changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DataAction {
+    /// The live value stays.
+    Keep,
+    /// The new initial value replaces the live value while the patch is on.
+    Overwrite,
+}
+
+/// The patch author's options.
+#[derive(Debug, Clone, Default)]
+pub struct Options {
+    /// Decisions on writable objects, by symbol or demangled name.
+    pub data: BTreeMap<String, DataAction>,
+    /// Objects and functions whose differences mean nothing, such as build times.
+    pub ignored_symbols: BTreeSet<String>,
+    /// Types whose layout changed and whose live values the patch's hooks convert, by name.
+    pub converted_types: BTreeSet<String>,
+    /// Types whose layout changed and whose live values new code can use as they are, by name,
+    /// with the author's reason.
+    pub compatible_types: BTreeMap<String, String>,
+    /// The base patches, oldest first.
+    pub below: Vec<Earlier>,
+    /// The classes or packages of a jar that have the fix. With none, all changes count.
+    pub only: Vec<String>,
+    /// What each new field of a class begins with in live objects, by `CLASS.FIELD`.
+    pub values: BTreeMap<String, String>,
+    /// The patterns that mark critical code.
+    pub marks: Marks,
+    /// File names of the two builds, without directories.
+    pub names: (String, String),
+}
+
+/// A base patch: one that is already applied when the new patch arrives.
+#[derive(Debug, Clone)]
+pub struct Earlier {
+    /// Its id.
+    pub id: DeltaId,
+    /// Its delta.
+    pub delta: Delta,
+}
