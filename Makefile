@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-all test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-all test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties differential rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -151,6 +151,9 @@ bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes);
 
 properties: ## the property tests of policy, agent and cases with 2,000 cases each (some minutes)
 	PROPTEST_CASES=2000 $(CARGO) test --release --package suture-policy --package suture-agent --package suture-case
+
+differential: setup ## compares generated services in C, Go and Java, once patched, with their fixed builds (hours); SEEDS=0..1000
+	DIFFERENTIAL_SEEDS=$(or $(SEEDS),0..1000) $(CARGO) test --profile $(PROFILE) --workspace --test livepatch differential -- --show-output
 
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults

@@ -363,7 +363,7 @@ impl Driver {
             match look {
                 Look::Seen(process) => {
                     // No event tells when old code has ended.
-                    if process.old_code.is_some() && self.looks.iter().all(|(_, own)| *own != pid) {
+                    if !process.old_code.is_empty() && self.looks.iter().all(|(_, own)| *own != pid) {
                         self.looks.push((self.now() + pause, pid));
                     }
                     seen.push(process);

@@ -192,7 +192,7 @@ pub(crate) fn process(pid: i32, builds: Vec<String>, patches: Vec<(String, Patch
         units: processes::units(pid),
         builds,
         patches,
-        old_code: None,
+        old_code: Vec::new(),
         origin: Origin::default(),
     }
 }

@@ -18,6 +18,18 @@ pub(crate) fn checks(limits: &Compare, control: &Observed, patched: &Observed) -
     limits.output.then(|| output(control, patched)).into_iter().chain(measured).collect()
 }
 
+/// Whether a copy has answered the timed load as the fixed build has.
+pub(crate) fn with_fixed(fixed: &Observed, copy: &Observed) -> Check {
+    let phases = fixed.phases.get(TIMED).zip(copy.phases.get(TIMED));
+    let is_same = phases.is_some_and(|(fixed, copy)| fixed.digest == copy.digest);
+    let detail = match phases.and_then(|(fixed, copy)| first_difference(fixed, copy)) {
+        _ if is_same => "`load` prints the same with the patch as with the fixed build".to_owned(),
+        Some(line) => format!("with the patch, {line}"),
+        None => "`load` prints something else with the patch than with the fixed build".to_owned(),
+    };
+    Check::new("as-fixed", is_same, detail)
+}
+
 fn within(name: &str, [control, patched]: [f64; 2], ratio: f64, (noise, unit): (f64, &str)) -> Check {
     let limit = (control * ratio).max(control + noise);
     let detail = format!("{patched:.1} {unit} with the patch, {control:.1} without; the limit is {limit:.1}");

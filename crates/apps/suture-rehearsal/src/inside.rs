@@ -2,7 +2,9 @@
 
 mod child;
 mod connections;
+mod coverage;
 mod patching;
+mod probe;
 mod service;
 mod snapshot;
 mod trial;

@@ -10,6 +10,7 @@
 #![forbid(unsafe_code)]
 
 mod compare;
+mod evidence;
 mod inside;
 mod messages;
 mod rehearsal;
@@ -20,7 +21,7 @@ mod transfer;
 
 pub use inside::{connect, serve};
 pub use messages::Check;
-pub use rehearsal::{Outcome, rehearse};
-pub use sandbox::{INSIDE_COMMAND, Setup};
+pub use rehearsal::rehearse;
+pub use sandbox::{Delta, INSIDE_COMMAND, Setup};
 pub use settings::{CONNECT_COMMAND, Settings};
 pub use summary::Summary;

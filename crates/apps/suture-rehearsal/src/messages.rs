@@ -1,9 +1,11 @@
 //! What a sandbox is asked to do, and what it answers.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use suture_host::engine::coverage::Reached;
 
 use crate::settings::Settings;
 
@@ -17,6 +19,9 @@ pub(crate) const SNAPSHOT: &str = "/run/rehearsal/snapshot";
 pub(crate) fn patch_path(index: usize) -> PathBuf {
     format!("/run/rehearsal/patch-{index}").into()
 }
+
+/// For each build-id that the bundle patches, the file from which the service has loaded it.
+pub(crate) type Paths = BTreeMap<String, String>;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Job {
@@ -32,7 +37,11 @@ pub(crate) enum Trial {
     /// The probe, without the patch.
     Exposed,
     /// The probe, with the patch and after its revert.
-    Protected,
+    Protected { probe_holds: bool },
+    /// The load as in [`Self::Control`], and the probe, with the fixed builds in place of these files.
+    Fixed { paths: Paths, runs: Vec<u32> },
+    /// Load, tests and probe without the patch, with breakpoints in the functions that it replaces.
+    Traced(Paths),
     /// Load and tests, while the patch comes and goes.
     Patched,
     /// The same without the patch. It repeats the number of runs in each phase of the load, so that
@@ -83,7 +92,13 @@ impl Check {
 pub(crate) struct Observed {
     /// The ids of the deltas whose builds the service runs.
     pub(crate) deltas: Vec<String>,
+    pub(crate) paths: Paths,
     pub(crate) checks: Vec<Check>,
+    /// Whether the probe calls `$HOLD`.
+    pub(crate) probe_holds: bool,
+    /// Why the service doesn't count as protected with the patch.
+    pub(crate) obstacle: Option<String>,
+    pub(crate) reached: Vec<Reached>,
     /// One for each of [`PHASES`] that was begun.
     pub(crate) phases: Vec<Phase>,
     /// Resident memory of the service after the timed phase, in bytes.

@@ -3,12 +3,13 @@
 //! The sandbox has its own namespaces, and its files are in memory. The kernel removes all of it
 //! when this process ends, however that happens.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc;
 
@@ -39,6 +40,16 @@ const ANSWER_BYTES_MAX: u64 = 4 << 20;
 /// A trial takes fewer timeouts than this, besides its timed runs.
 const STEPS_MAX: u32 = 24;
 
+/// One delta of the bundle.
+pub struct Delta<'a> {
+    /// Its id.
+    pub id: &'a str,
+    /// The build-id that it is for.
+    pub build: &'a str,
+    /// The content of the build that it was made from.
+    pub fixed: Option<&'a [u8]>,
+}
+
 /// All that goes into a rehearsal.
 pub struct Setup<'a> {
     /// The rehearsal file.
@@ -47,6 +58,10 @@ pub struct Setup<'a> {
     pub directory: &'a Path,
     /// The content of the bundle.
     pub bundle: &'a [u8],
+    /// Its deltas.
+    pub deltas: &'a [Delta<'a>],
+    /// The vulnerabilities that it closes.
+    pub closes: &'a BTreeSet<String>,
     /// The contents of the patches that every copy gets first, oldest first.
     pub bases: &'a [Vec<u8>],
     /// Files and sockets that a sandbox must not reach.
@@ -78,7 +93,7 @@ impl Setup<'_> {
     /// The same with a snapshot in the sandbox.
     pub(crate) fn run_with(&self, trial: Trial, snapshot: Option<&[u8]>) -> Result<Observed, Failure> {
         let mut child =
-            self.spawn().map_err(|error| no_sandbox(&format!("`bwrap` can't be started: {error}")))?;
+            self.spawn(&trial).map_err(|error| no_sandbox(&format!("`bwrap` can't be started: {error}")))?;
         let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let limit = self.settings.timeout() * (STEPS_MAX + self.settings.compare.runs);
         let (done, finished) = mpsc::channel::<()>();
@@ -151,13 +166,35 @@ impl Setup<'_> {
         for (index, patch) in self.bases.iter().map(Vec::as_slice).chain([self.bundle]).enumerate() {
             sender.bytes(patch, &patch_path(index))?;
         }
+        for (path, content) in self.substitutes(&trial).filter(|(path, _)| !self.is_read_only(path)) {
+            sender.bytes(content, path)?;
+        }
         snapshot.map_or(Ok(()), |content| sender.bytes(content, Path::new(SNAPSHOT)))?;
         sender.finish(Job { settings: self.settings.clone(), bases: self.bases.len(), trial })
     }
 
-    fn spawn(&self) -> io::Result<Child> {
-        let program = File::open("/proc/self/exe")?;
-        fcntl(&program, FcntlArg::F_SETFD(FdFlag::empty()))?;
+    /// The files that a copy gets in place of the old builds.
+    fn substitutes<'t>(&'t self, trial: &'t Trial) -> impl Iterator<Item = (&'t Path, &'t [u8])> {
+        self.deltas.iter().filter_map(move |delta| {
+            let Trial::Fixed { paths, .. } = trial else { return None };
+            // A sandbox has reported the path.
+            let path = Path::new(paths.get(delta.build)?);
+            path.components().all(|part| part != Component::ParentDir).then_some(path).zip(delta.fixed)
+        })
+    }
+
+    fn is_read_only(&self, path: &Path) -> bool {
+        SYSTEM.iter().any(|top| path.starts_with(top))
+            && !self.settings.copy.iter().any(|top| path.starts_with(top))
+    }
+
+    fn spawn(&self, trial: &Trial) -> io::Result<Child> {
+        let mut files = vec![(File::open("/proc/self/exe")?, Path::new(SUTURE))];
+        for (path, content) in self.substitutes(trial).filter(|(path, _)| self.is_read_only(path)) {
+            let file = tempfile::tempfile()?;
+            file.write_all_at(content, 0)?;
+            files.push((file, path));
+        }
         let mut bwrap = Command::new(if self.system.is_some() { "unshare" } else { "bwrap" });
         bwrap.env_clear().envs([("PATH", PATH), ("HOME", DIRECTORY)]).current_dir("/");
         if let Some(system) = self.system {
@@ -172,7 +209,10 @@ impl Setup<'_> {
         // Yama asks for this capability. It counts only within the sandbox's user namespace.
         bwrap.args(["--cap-add", "CAP_SYS_PTRACE", "--hostname", "localhost"]);
         self.mounts(&mut bwrap);
-        bwrap.args(["--perms", "0555", "--ro-bind-data", &program.as_raw_fd().to_string(), SUTURE]);
+        for (file, path) in &files {
+            fcntl(file, FcntlArg::F_SETFD(FdFlag::empty()))?;
+            bwrap.args(["--perms", "0555", "--ro-bind-data", &file.as_raw_fd().to_string()]).arg(path);
+        }
         bwrap.args(["--chdir", DIRECTORY, SUTURE, INSIDE_COMMAND]);
         bwrap.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
     }
@@ -231,7 +271,7 @@ fn visible(path: &Path) -> Option<PathBuf> {
 }
 
 /// The paths of the host's Unix sockets.
-fn sockets() -> std::collections::BTreeSet<PathBuf> {
+fn sockets() -> BTreeSet<PathBuf> {
     let table = fs::read("/proc/net/unix").unwrap_or_default();
     let table = String::from_utf8_lossy(&table);
     let paths = table.lines().filter_map(|line| line.get(line.find(" /")? + 1..)).map(PathBuf::from);

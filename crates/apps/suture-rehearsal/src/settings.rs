@@ -27,6 +27,9 @@ pub struct Settings {
     pub(crate) load: String,
     pub(crate) tests: Option<String>,
     pub(crate) probe: Option<String>,
+    /// The vulnerabilities that the probe tests.
+    #[serde(default)]
+    pub(crate) verifies: Vec<String>,
     pub(crate) snapshot: Option<Snapshot>,
     /// Whether processes of the service, other than the first, end in normal use.
     #[serde(default)]
@@ -155,6 +158,7 @@ impl Settings {
             ("load", is_command(&self.load), COMMAND),
             ("tests", self.tests.iter().all(is_command), COMMAND),
             ("probe", self.probe.iter().all(is_command), COMMAND),
+            ("verifies", self.verifies.is_empty() || self.has_probe(), "come with a `probe`"),
             ("snapshot.save", self.snapshot.iter().all(|keys| is_command(&keys.save)), COMMAND),
             ("snapshot.load", self.snapshot.iter().all(|keys| is_command(&keys.load)), COMMAND),
             ("snapshot.fingerprint", self.snapshot.iter().all(|keys| is_command(&keys.fingerprint)), COMMAND),

@@ -90,7 +90,7 @@ impl<W: Write> Sender<W> {
     }
 
     pub(crate) fn bytes(&mut self, bytes: &[u8], to: &Path) -> io::Result<()> {
-        let entry = Entry::File { mode: 0o400, len: bytes.len() as u64, modified: SystemTime::now() };
+        let entry = Entry::File { mode: 0o500, len: bytes.len() as u64, modified: SystemTime::now() };
         self.item(&Item::Entry(to.into(), entry))?;
         self.pipe.write_all(bytes)
     }

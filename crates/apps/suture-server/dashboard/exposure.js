@@ -7,6 +7,11 @@ import { address, atMost, badge, card, count, time } from "./parts.js";
 /** @import { ExposureView, ProcessView, ScanSummary, VulnerabilityView } from "./types.js" */
 
 const COLUMNS = ["Vulnerability", "Severity", "State", "Where it is open", "Next step"];
+const EVIDENCE = new Map([
+  ["verified", "verified by a probe"],
+  ["applied", "applied, not verified"],
+  ["not-protected", "not protected by the patch"],
+]);
 const REASONS_MAX = 3;
 const ROWS_MAX = 200;
 
@@ -80,13 +85,16 @@ function row(vulnerability) {
   const counts = Object.entries({ exposed, unknown, patched, fixed }).map(
     ([word, number]) => number > 0 && h("p.muted", {}, `${count(number)} ${word}`),
   );
+  const evidence = Object.entries(vulnerability.evidence ?? {}).map(([kind, number]) =>
+    h("p.muted", {}, `${count(number)} ${EVIDENCE.get(kind) ?? kind}`),
+  );
   const steps = next.map((step) => h("p", {}, withCode(step)));
   return h(
     "tr",
     { "data-key": `${id} ${bundles[0]}` },
     h("th", { scope: "row" }, name, h("p.muted", {}, title)),
     h("td", {}, severity ? badge(severity) : h("span.muted", {}, "Not rated")),
-    h("td", {}, badge(state(vulnerability)), counts),
+    h("td", {}, badge(state(vulnerability)), counts, evidence),
     h("td", {}, reasons(processes)),
     h("td", {}, steps),
   );

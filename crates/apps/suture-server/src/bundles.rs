@@ -105,6 +105,7 @@ pub(crate) fn decide(
         warm_up: warms_up.then(|| longest(suture_trust::TestResult::warm_up).unwrap_or_default()),
         mixing: mixing(patch),
         fix: patch.fix(),
+        probed: outcome.verified.probed(),
     })
 }
 

@@ -18,6 +18,7 @@ use suture_host::{Failure, processes};
 use suture_proposal::daemons::Daemon;
 use suture_proposal::update::{Fate, Fates, Update, merge};
 use suture_proposal::{Authorship, marks};
+use suture_trust::Probed;
 
 use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
@@ -25,8 +26,8 @@ use self::proofs::Proofs;
 use self::selection::{Scope, await_start, names, unknown};
 use crate::Voice;
 use crate::machine::{daemons, require_root};
-use crate::patches::Supply;
 use crate::patches::make::{Maker, obstacle};
+use crate::patches::{Supply, rehearse};
 use crate::scan::report::{Report, Row};
 use crate::scan::{Data, Scanned, Scanner, introduced};
 
@@ -94,15 +95,16 @@ impl Finding {
     fn follow(&mut self, report: &Report, unprotected: Option<&Fate>) {
         let mut worst = BTreeMap::new();
         for row in report.verdicts.iter().filter(|row| self.explains(row)) {
-            worst.entry(&row.id).or_insert(&row.verdict);
+            worst.entry(&row.id).or_insert(row);
         }
-        for (id, verdict) in worst {
-            let fate = match (verdict, self.fates.remove(id)) {
+        for (id, row) in worst {
+            let fate = match (&row.verdict, self.fates.remove(id)) {
                 (ScanVerdict::Patched, _) => Some(Fate::Live),
                 (ScanVerdict::NotAffected(_), _) => Some(Fate::NotInProgram),
                 (ScanVerdict::Accepted(accepted), _) => {
                     Some(Fate::Open(format!("accepted: {}", accepted.reason)))
                 }
+                _ if row.obstacle.is_some() => row.evidence_text().map(Fate::Open),
                 (_, Some(Fate::Live | Fate::NotInProgram)) => unprotected.cloned(),
                 (_, recorded) => recorded,
             };
@@ -270,6 +272,7 @@ impl Request<'_> {
     pub fn carry_out(&self, survey: &mut Survey, voice: &dyn Voice) -> Result<(), Failure> {
         for finding in survey.updates.iter_mut().filter(|own| own.is_due()) {
             let update = &finding.update;
+            let mut probed = Probed::default();
             let (bundle, fates) = if let Some(kept) = Keeper::read()?.bundle_for(update) {
                 kept
             } else {
@@ -294,7 +297,15 @@ impl Request<'_> {
                     &self.supply.accepted,
                     Authorship { by: "root", in_group: self.members, ..Authorship::default() },
                 );
-                (bundle.map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?, made.fates)
+                let bundle = bundle.map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?;
+                if let Some(summary) = rehearse::as_offered(&bundle, (update, &made), self.supply, voice)? {
+                    if let Some(why) = summary.failure() {
+                        finding.fates = keeper::settled(made.fates, Some(&why));
+                        continue;
+                    }
+                    probed = summary.verified;
+                }
+                (bundle, made.fates)
             };
             // They may have been restarted during the builds.
             let mut now = daemons::by_name(&processes::all()?);
@@ -303,8 +314,13 @@ impl Request<'_> {
                 .iter_mut()
                 .for_each(|(name, pids)| *pids = now.remove(name).unwrap_or_default());
             voice.step(&format!("applying {}, and watching it for {:?}", update.name(), self.probation));
-            let refusal =
-                Keeper::locked()?.keep(&update.name(), &bundle, &finding.daemons(), self.probation, voice)?;
+            let refusal = Keeper::locked()?.keep(
+                &update.name(),
+                (&bundle, &probed),
+                &finding.daemons(),
+                self.probation,
+                voice,
+            )?;
             finding.fates = keeper::settled(fates, refusal.as_deref());
         }
         survey.running = survey.scope.running()?;

@@ -131,16 +131,21 @@ pub struct Process {
     pub builds: Vec<String>,
     /// Its patches by their ids.
     pub patches: Vec<(String, PatchState)>,
-    /// The old code that still runs although its patch is on, in words.
-    pub old_code: Option<String>,
+    /// The old code that still runs although its patch is on, in words, with the id of that patch.
+    pub old_code: Vec<(String, String)>,
     /// How it began.
     pub origin: Origin,
 }
 
 impl Process {
-    /// Why a patch that is on doesn't protect it yet.
-    pub(crate) fn why_exposed(&self) -> Option<String> {
-        self.old_code.as_ref().map(|code| format!("the patch is on, but old code is still in effect: {code}"))
+    /// Why a bundle that is on doesn't protect it yet. If another patch stands in for that bundle, all old code counts.
+    pub(crate) fn why_exposed(&self, bundle: &Bundle) -> Option<String> {
+        let is_on = bundle.state_in(self) == PatchState::On;
+        let (_, code) = self
+            .old_code
+            .iter()
+            .find(|(id, _)| !is_on || bundle.deltas.iter().any(|delta| delta.part.id == *id))?;
+        Some(format!("the patch is on, but old code is still in effect: {code}"))
     }
 
     /// Whether it has one of these names, or belongs to one of these units.

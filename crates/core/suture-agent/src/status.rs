@@ -155,7 +155,7 @@ impl Agent {
             ),
             Some(refusal) => (Some(refusal.why.clone()), refusal.help.clone()),
             None if self.protects(bundle, process) => process
-                .why_exposed()
+                .why_exposed(bundle)
                 .map(|why| (why, "close its old connections, or restart it".to_owned()))
                 .unzip(),
             None => self.overlap(bundle, known).map(|overlap| (overlap.text(), overlap.help())).unzip(),

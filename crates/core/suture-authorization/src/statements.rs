@@ -83,5 +83,6 @@ fn statement(accepted: &Accepted, digest: Digest, now: Timestamp) -> Option<Stat
         digest: digest.to_string(),
         reason: (!words.is_empty()).then(|| words.to_owned()),
         passed,
+        verified: matches!(predicate, Predicate::Rehearsed(result) if result.evidence() == Some("verified")),
     })
 }

@@ -59,6 +59,9 @@ pub struct Facts {
     pub memory_bytes: u64,
     /// Notes for reviewers, from its report.
     pub notes: Vec<String>,
+    /// The changed code whose earlier results may stay in use, in words. These are among the notes too.
+    #[serde(skip)]
+    pub already_run: Vec<String>,
     /// What the search for `critical` went by.
     #[serde(skip)]
     pub marks: Marks,
@@ -145,6 +148,7 @@ impl Facts {
             code_bytes: size_of(&|kind| kind == SectionKind::Text),
             memory_bytes: size_of(&|kind| kind != SectionKind::Template),
             notes: report.already_run.iter().map(AlreadyRun::warning).chain(report.notes.clone()).collect(),
+            already_run: report.already_run.iter().map(AlreadyRun::warning).collect(),
             marks: Marks {
                 groups: report.marked.clone(),
                 unmatched: report.unmatched.iter().map(|lost| lost.pattern.clone()).collect(),
@@ -182,6 +186,7 @@ impl Facts {
             code_bytes: 0,
             memory_bytes: 0,
             notes: Vec::new(),
+            already_run: Vec::new(),
             marks: Marks {
                 none_critical: update.none_critical.clone(),
                 unseen: Vec::from_iter(unseen),

@@ -31,6 +31,34 @@ impl Protection {
     }
 }
 
+/// What is known about the effect of a live patch, from the worst to the best.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum PatchEvidence {
+    /// It is on, but old code or its results are still in effect.
+    NotProtected,
+    /// It is on, and no obstacle is known.
+    Applied,
+    /// A probe has also shown that it closes the vulnerability in a copy that had served requests.
+    Verified,
+}
+
+impl PatchEvidence {
+    /// That of a patch without a known obstacle.
+    pub fn of_probe(has_passed: bool) -> Self {
+        if has_passed { Self::Verified } else { Self::Applied }
+    }
+
+    /// For people.
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::NotProtected => "not protected",
+            Self::Applied => "applied with no known obstacle, but not verified by a probe",
+            Self::Verified => "verified by a probe",
+        }
+    }
+}
+
 /// What a node has found out about one bundle in one process.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -140,6 +168,10 @@ pub struct VulnerabilityView {
     /// How many processes there are in each state.
     #[serde(flatten)]
     pub counts: Counts,
+    /// How many processes with its patch there are for each kind of evidence.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, u64>)]
+    pub evidence: BTreeMap<PatchEvidence, u64>,
     /// The open ones first. Unless one vulnerability was asked for, these are only the first open ones.
     pub processes: Vec<ProcessView>,
 }
@@ -200,6 +232,9 @@ pub struct ProcessView {
     pub build: Option<String>,
     /// Whether they have the fix.
     pub state: Protection,
+    /// What is known about the effect of their patch, if they have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence: Option<PatchEvidence>,
     /// Since when the fleet knows that they are exposed.
     pub since: Option<Timestamp>,
     /// Why they are in that state.

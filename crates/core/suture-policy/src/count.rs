@@ -281,6 +281,9 @@ fn latest<'a>(
             }
             (kind, _) => ledger.add(kind, person),
         }
+        if is_rehearsal && (stops(statement) || !statement.verified) {
+            ledger.verified.remove(person);
+        }
     }
     ledger
 }

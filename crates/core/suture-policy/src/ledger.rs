@@ -9,6 +9,7 @@ use crate::model::{Kind, Principal};
 pub(crate) struct Ledger<'a> {
     pub(crate) signers: BTreeMap<Kind, BTreeSet<&'a Principal>>,
     pub(crate) failed: BTreeSet<&'a Principal>,
+    pub(crate) verified: BTreeSet<&'a Principal>,
 }
 
 impl<'a> Ledger<'a> {
@@ -26,7 +27,7 @@ impl<'a> Ledger<'a> {
             ("declare_emergency", Kind::DeclaredEmergency),
         ];
         let of_kinds = GROUPS.into_iter().map(|(name, kind)| (name, self.of(kind)));
-        of_kinds.chain([("rehearse_failed", &self.failed)])
+        of_kinds.chain([("rehearse_failed", &self.failed), ("rehearse_verified", &self.verified)])
     }
 
     /// Returns the signers of this statement kind.
@@ -43,16 +44,17 @@ impl<'a> Ledger<'a> {
     pub(crate) fn without(&self, kind: Kind) -> Self {
         let mut less = self.clone();
         less.signers.remove(&kind);
+        less.verified.retain(|_| kind != Kind::Rehearsed);
         less
     }
 
     /// Returns a copy with only the statements of this kind.
     pub(crate) fn only(&self, kind: Kind) -> Self {
         let signers = self.signers.get(&kind).map(|signers| (kind, signers.clone()));
-        Self { signers: signers.into_iter().collect(), failed: BTreeSet::new() }
+        Self { signers: signers.into_iter().collect(), ..Self::default() }
     }
 
-    /// Records a statement of `kind` by `person`.
+    /// Records a statement of `kind` by `person`, with the best result.
     pub(crate) fn add(&mut self, kind: Kind, person: &'a Principal) {
         match kind {
             Kind::Withdrawn => {
@@ -60,6 +62,7 @@ impl<'a> Ledger<'a> {
             }
             Kind::Rehearsed => {
                 self.failed.remove(person);
+                self.verified.insert(person);
             }
             _ => {}
         }

@@ -228,6 +228,9 @@ pub struct Statement {
     pub reason: Option<String>,
     /// How a rehearsal ended.
     pub passed: Option<bool>,
+    /// Whether the probe of a rehearsal has verified the whole patch.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub verified: bool,
 }
 
 /// CVSS score in tenths, 0 to 100.

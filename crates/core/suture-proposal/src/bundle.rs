@@ -34,6 +34,8 @@ pub struct Delta {
     pub bytes: Vec<u8>,
     /// What it does.
     pub facts: Facts,
+    /// The build that it was made from, if that was kept.
+    pub fixed_build: Option<Vec<u8>>,
     /// How it was built.
     pub origin: Origin,
     /// The change of its source.

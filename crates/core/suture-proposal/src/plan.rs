@@ -76,7 +76,7 @@ impl<'a> Nodes<'a> {
                      add a [[group]] for each program, or describe the groups with --plan",
                     listed(&members, 4),
                     listed(nodes, 3),
-                    listed(groups, 4)
+                    listed(&groups.iter().cloned().collect::<Vec<_>>(), 4)
                 ));
             }
         }

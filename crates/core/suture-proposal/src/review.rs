@@ -2,9 +2,10 @@
 
 use suture_bundle::Facts;
 use suture_bundle::dossier::{Answers, Stated};
+use suture_fleet_api::exposure::PatchEvidence;
 use suture_fleet_api::proposal::Basis::{self, Assumed, Derived};
 use suture_fleet_api::proposal::{ReviewPage, ReviewRow, ReviewSection};
-use suture_trust::{Digest, Predicate, Statement, TrustRoot};
+use suture_trust::{Digest, Predicate, Probed, Statement, TrustRoot};
 
 use crate::answers::{UNKNOWN_CLASS, basis};
 use crate::bundle::{Opened, Record};
@@ -17,8 +18,9 @@ type Rows = Vec<(Basis, String)>;
 pub fn page(opened: &Opened, digest: Digest, statements: &[u8], root: &TrustRoot) -> ReviewPage {
     let answers = &opened.dossier.answers;
     let derived = |lines: Vec<String>| lines.into_iter().map(|line| (Derived, line)).collect();
+    let probed = probed(digest, statements, root);
     let sections: [(&str, Rows); 6] = [
-        ("Vulnerabilities", derived(holes(&opened.record))),
+        ("Vulnerabilities", derived(holes(opened, &probed))),
         ("Built from", builds(opened)),
         (
             "What it touches",
@@ -41,12 +43,32 @@ pub fn page(opened: &Opened, digest: Digest, statements: &[u8], root: &TrustRoot
     }
 }
 
-fn holes(Record { update, fates, .. }: &Record) -> Vec<String> {
+fn probed(digest: Digest, statements: &[u8], root: &TrustRoot) -> Probed {
+    let mut latest = Probed::default();
+    for (_, statement) in genuine(digest, statements, root) {
+        if let Predicate::Rehearsed(result) = statement.predicate {
+            latest = result.probed();
+        }
+    }
+    latest
+}
+
+fn holes(
+    Opened { record: Record { update, fates, .. }, facts, .. }: &Opened,
+    probed: &Probed,
+) -> Vec<String> {
+    let evidence = |id: &str| {
+        if let Some(why) = facts.iter().find_map(|facts| facts.already_run.first()) {
+            return format!("NOT PROTECTED where the old code has run: {why}");
+        }
+        let builds = facts.iter().map(|facts| &facts.old_build_id);
+        PatchEvidence::of_probe(probed.covers(builds, id)).words().to_owned()
+    };
     let line = |(id, fate): (&String, &Fate)| {
         let hole = update.holes.get(id).cloned().unwrap_or_default();
         let severity = if hole.severity.is_empty() { String::new() } else { format!(" ({})", hole.severity) };
         match fate {
-            Fate::Live => format!("{id} goes live{severity}: {}", hole.title),
+            Fate::Live => format!("{id} goes live{severity}: {}; {}", hole.title, evidence(id)),
             Fate::Open(why) => format!("{id} STAYS OPEN{severity}: {why}"),
             Fate::NotInProgram => format!("{id} is not in the code that runs"),
         }
@@ -98,16 +120,25 @@ fn added(facts: &Facts) -> impl Iterator<Item = String> {
     functions.chain(facts.notes.iter().cloned())
 }
 
+/// The statements about a bundle by people in `root`, with their names.
+fn genuine<'r>(
+    digest: Digest,
+    statements: &[u8],
+    root: &'r TrustRoot,
+) -> impl Iterator<Item = (&'r str, Statement)> {
+    suture_trust::lines(statements).flat_map(|(_, line)| line).filter_map(move |envelope| {
+        let (owner, _) = envelope.signatures.iter().find_map(|own| root.key(&own.key))?;
+        owner.statement_in(&envelope)?;
+        Some((
+            owner.name.as_str(),
+            Statement::parse(&envelope.payload).ok().filter(|own| own.is_about(digest))?,
+        ))
+    })
+}
+
 fn signed(digest: Digest, statements: &[u8], root: &TrustRoot) -> Rows {
     let mut rows = Rows::new();
-    for envelope in suture_trust::lines(statements).flat_map(|(_, line)| line) {
-        let owner = envelope.signatures.iter().find_map(|own| root.key(&own.key)).map(|(owner, _)| owner);
-        let statement = Statement::parse(&envelope.payload).ok().filter(|own| own.is_about(digest));
-        let Some((by, statement)) = owner.filter(|own| own.statement_in(&envelope).is_some()).zip(statement)
-        else {
-            continue;
-        };
-        let by = &by.name;
+    for (by, statement) in genuine(digest, statements, root) {
         match &statement.predicate {
             Predicate::Rehearsed(result) if result.failed.is_empty() => {
                 let pause = result

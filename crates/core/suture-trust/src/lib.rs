@@ -26,6 +26,7 @@ mod keys;
 mod kind;
 mod predicate;
 mod predicate_fields;
+mod probed;
 mod refusal_probe;
 mod rejection;
 mod root;
@@ -48,6 +49,7 @@ pub use predicate::{
     Reproduction, Sha256Only, TestResult, Withdrawal,
 };
 pub use predicate_fields::PredicateError;
+pub use probed::Probed;
 pub use rejection::{Reason, SKEW_MAX};
 pub use root::{Departure, Principal, Revocation, RootError, RootKey, TrustRoot};
 pub use statement::{Statement, StatementError, Subject};

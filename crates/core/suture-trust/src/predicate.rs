@@ -196,7 +196,23 @@ impl TestResult {
     /// The one for the time for which a JVM was slower after the patch, in milliseconds.
     pub const WARM_UP: &str = "warmUpMilliseconds";
 
-    /// That time, if the rehearsal has measured it.
+    /// The one for the evidence for the whole bundle: `verified`, `applied` or `not-protected`.
+    pub const EVIDENCE: &str = "evidence";
+
+    /// The one for the vulnerabilities that a probe has shown to be closed.
+    pub const PROBED: &str = "verifiedVulnerabilities";
+
+    /// The evidence for the whole bundle. Earlier releases and other tools state none.
+    pub fn evidence(&self) -> Option<&str> {
+        self.fields.get(Self::EVIDENCE)?.as_str()
+    }
+
+    /// The vulnerabilities that a probe has shown to be closed.
+    pub fn probed(&self) -> crate::Probed {
+        self.fields.get(Self::PROBED).and_then(|ids| Deserialize::deserialize(ids).ok()).unwrap_or_default()
+    }
+
+    /// The warm-up, if the rehearsal has measured it.
     pub fn warm_up(&self) -> Option<std::time::Duration> {
         self.fields.get(Self::WARM_UP)?.as_u64().map(std::time::Duration::from_millis)
     }

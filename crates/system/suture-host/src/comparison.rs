@@ -212,3 +212,9 @@ fn refused(refusal: Refusal) -> Comparison {
 fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned()
 }
+
+/// The build-id of a program, a library or a jar in hex; empty if there is none.
+pub fn build_id(content: &[u8]) -> String {
+    let of_jar = || jar::Jar::open(content, content.len() as u64).ok().map(|jar| jar.build_id());
+    suture_elf::notes::identity(content).map_or_else(of_jar, |identity| identity.build_id).unwrap_or_default()
+}

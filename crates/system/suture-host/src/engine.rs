@@ -2,6 +2,7 @@
 //!
 //! A full update is no engine: it changes the files of a service, and its work goes on while no process runs.
 
+pub mod coverage;
 mod engines;
 pub mod jvm;
 pub mod live;
@@ -35,8 +36,8 @@ pub struct Examined {
     pub modules: Vec<Module>,
     /// Its patches, by the ids of their payloads.
     pub patches: Vec<(String, PatchState)>,
-    /// The old code that still runs although its patch is on, in words.
-    pub old_code: Option<String>,
+    /// The old code that still runs although its patch is on, in words, with the id of that patch.
+    pub old_code: Vec<(String, String)>,
 }
 
 /// A program or a library in a process.

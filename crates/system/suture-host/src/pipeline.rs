@@ -50,6 +50,9 @@ pub struct Built {
     pub raised: Vec<Component>,
     /// The parts of the update that no delta contains.
     pub coverage: Coverage,
+    /// The build with the chosen fix. A child process leaves it in a file, from which the parent takes it.
+    #[serde(skip)]
+    pub fixed_build: Option<Vec<u8>>,
 }
 
 /// The result of splitting a series by CVE.
@@ -66,7 +69,14 @@ pub struct Split {
 impl Built {
     /// The result of a fix that is not split.
     pub fn new(whole: Compared) -> Self {
-        Self { whole, split: None, fix: None, raised: Vec::new(), coverage: Coverage::default() }
+        Self {
+            whole,
+            split: None,
+            fix: None,
+            raised: Vec::new(),
+            coverage: Coverage::default(),
+            fixed_build: None,
+        }
     }
 
     /// The comparison that has the delta, if there is a delta.

@@ -39,6 +39,7 @@ macro_rules! tool {
 }
 
 mod code;
+mod coverage;
 mod heap;
 mod linkage;
 mod stacks;
@@ -70,8 +71,10 @@ extern "C" fn Agent_OnAttach(vm: Pointer, path: *const c_char, _: Pointer) -> i3
 
 /// A JVM starts even if the agent fails.
 #[unsafe(no_mangle)]
-extern "C" fn Agent_OnLoad(vm: Pointer, _: *const c_char, _: Pointer) -> i32 {
-    if TOOLS.load(Ordering::Acquire).is_null()
+extern "C" fn Agent_OnLoad(vm: Pointer, options: *const c_char, _: Pointer) -> i32 {
+    if let Some(directory) = text(options).strip_prefix("coverage=") {
+        coverage::begin(vm, directory);
+    } else if TOOLS.load(Ordering::Acquire).is_null()
         && let Some(tools) = tools(vm)
         && crate::started()
     {

@@ -211,8 +211,8 @@ impl Jvm {
         let (old, jars, prints) = (&delta.meta.old, self.jars(), suture_classes::copies::prints(delta));
         let classes = delta
             .meta
-            .jvm
-            .as_ref()
+            .kind
+            .classes()
             .filter(|_| jars.iter().any(|jar| jar.build_id == old.build_id))
             .ok_or_else(|| {
                 let other = jars

@@ -120,7 +120,8 @@ impl Run {
         Ok(Self { stdout, stderr, begun, child, status: None, timeout, leftovers })
     }
 
-    fn group(&self) -> Pid {
+    /// Its process group.
+    pub fn group(&self) -> Pid {
         Pid::from_raw(self.child.id().cast_signed())
     }
 

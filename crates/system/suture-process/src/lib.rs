@@ -60,6 +60,7 @@ mod cgroup;
 mod cgroup_memory;
 mod config;
 mod copies;
+mod coverage;
 mod cpus;
 mod deadline;
 mod events;
@@ -98,6 +99,7 @@ mod transaction;
 mod writer;
 
 pub use config::Config;
+pub use coverage::{Coverage, Entry};
 pub use deadline::{interrupt, is_interrupted};
 pub use events::{ProcessEvent, ProcessEvents};
 pub use go::Remaining;

@@ -11,6 +11,7 @@ mod breakpoints;
 mod call_state;
 mod context_switches;
 mod cpu_stoppers;
+pub(crate) mod descendants;
 mod entry;
 mod events;
 mod job_control;

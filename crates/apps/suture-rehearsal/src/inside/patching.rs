@@ -43,23 +43,6 @@ struct Row {
     pause_us: u64,
     #[serde(default)]
     hooks_ms: u64,
-    #[serde(default)]
-    old_code: Vec<OldCode>,
-}
-
-#[derive(Deserialize)]
-struct OldCode {
-    function: Option<String>,
-    already_run: Option<String>,
-}
-
-/// An operation that has succeeded.
-pub(super) struct Finished {
-    /// The longest pause of a process. Hooks count, because a process with one busy thread stands still
-    /// while they run.
-    pub(super) pause_us: u64,
-    /// A clause for the end of a check's detail, if fixed code has already run. Otherwise empty.
-    pub(super) caveat: String,
 }
 
 /// An operation that has begun.
@@ -97,8 +80,9 @@ impl Operation {
         Ok(Self { verb, child: Child::start(verb, &mut command, timeout).map_err(Fault::Setup)?, may_go })
     }
 
-    /// Waits for the end.
-    pub(super) fn finish(mut self) -> Result<Finished, Fault> {
+    /// Waits for the end, and returns the longest pause of a process in microseconds. Hooks count,
+    /// because a process with one busy thread stands still while they run.
+    pub(super) fn finish(mut self) -> Result<u64, Fault> {
         let status = self.child.wait()?;
         let Document { mut results } =
             serde_json::from_str(&self.child.run.stdout.beginning(ANSWER_BYTES_MAX))
@@ -113,14 +97,6 @@ impl Operation {
             });
         }
         let longest = results.iter().map(|row| row.pause_us + 1000 * row.hooks_ms).max();
-        let pause_us =
-            longest.ok_or_else(|| format!("`suture {}` finds no process of the service", self.verb))?;
-        let caveat = results.into_iter().flat_map(|row| row.old_code).find_map(|code| {
-            Some(format!(
-                "; the service does not count as protected, because {} {}",
-                code.function?, code.already_run?
-            ))
-        });
-        Ok(Finished { pause_us, caveat: caveat.unwrap_or_default() })
+        Ok(longest.ok_or_else(|| format!("`suture {}` finds no process of the service", self.verb))?)
     }
 }

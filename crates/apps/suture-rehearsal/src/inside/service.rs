@@ -3,9 +3,11 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
+use nix::unistd::{Pid, getpgid};
 use suture_host::engine::{Examined, engine};
 
 use super::child::Child;
+use super::probe::Probe;
 use crate::messages::Phase;
 use crate::settings::Settings;
 
@@ -21,6 +23,12 @@ pub(super) struct Service<'s> {
     builds: Vec<String>,
     /// The processes whose end is a crash.
     watched: Vec<i32>,
+    /// The process groups of probes, which may load the same builds.
+    pub(super) clients: Vec<Pid>,
+}
+
+pub(super) fn start_command(settings: &Settings) -> String {
+    settings.start.clone().or_else(|| settings.unit.as_deref().map(super::unit::start)).unwrap_or_default()
 }
 
 /// The processes that the commands of the rehearsal file have started.
@@ -48,30 +56,35 @@ pub(super) fn activity(pids: &[i32]) -> (u64, Duration) {
 }
 
 impl<'s> Service<'s> {
-    /// Starts the service, and warms it up.
-    pub(super) fn start(settings: &'s Settings, builds: Vec<String>) -> Result<Self, String> {
-        let line = settings.start.clone().or_else(|| settings.unit.as_deref().map(super::unit::start));
-        let start = Child::shell("start", &line.unwrap_or_default(), settings)?;
-        let mut service = Self { settings, start, builds, watched: Vec::new() };
-        service.await_ready()?;
-        if let Some(line) = &settings.warm_up {
-            service.run("warm_up", line)?;
+    /// Starts the service, and waits until it is ready.
+    pub(super) fn start(settings: &'s Settings, command: &str, builds: Vec<String>) -> Result<Self, String> {
+        let start = Child::shell("start", command, settings)?;
+        let mut service = Self { settings, start, builds, watched: Vec::new(), clients: Vec::new() };
+        service.await_ready().map(|()| service)
+    }
+
+    /// After this, the end of one of its processes is a crash.
+    pub(super) fn warm_up(&mut self) -> Result<(), String> {
+        if let Some(line) = &self.settings.warm_up {
+            self.run("warm_up", line)?;
         }
-        service.watched = service.pids();
-        if settings.short_lived_workers {
-            service.watched.truncate(1);
+        self.watched = self.pids();
+        if self.settings.short_lived_workers {
+            self.watched.truncate(1);
         }
-        Ok(service)
+        Ok(())
     }
 
     /// The processes that the bundle concerns, oldest first.
     pub(super) fn pids(&self) -> Vec<i32> {
         let is_concerned = |process: &Examined| process.builds().any(|build| self.builds.contains(&build));
-        processes().filter(is_concerned).map(|process| process.pid).collect()
+        let is_client =
+            |pid| getpgid(Some(Pid::from_raw(pid))).is_ok_and(|group| self.clients.contains(&group));
+        processes().filter(is_concerned).map(|process| process.pid).filter(|pid| !is_client(*pid)).collect()
     }
 
     /// Fails if the service has crashed. `start` may end well, and leave a daemon.
-    fn alive(&mut self) -> Result<(), String> {
+    pub(super) fn alive(&mut self) -> Result<(), String> {
         if let Some(status) = self.start.run.status().filter(|status| !status.success()) {
             return Err(format!("the service died: {}", self.start.ended(status)));
         }
@@ -138,19 +151,6 @@ impl<'s> Service<'s> {
 
     /// Runs the probe. Returns how it showed the hole, if it did.
     pub(super) fn probe(&mut self) -> Result<Option<String>, String> {
-        // A service that was dead before proves nothing.
-        self.await_ready()?;
-        let mut probe =
-            Child::shell("probe", self.settings.probe.as_deref().unwrap_or_default(), self.settings)?;
-        let status = probe.wait();
-        let says_hole = status.as_ref().is_ok_and(|status| status.code() == Some(1));
-        if let Err(why) = if says_hole { self.alive() } else { self.await_ready() } {
-            return Ok(Some(format!("after `probe` {why}")));
-        }
-        match status? {
-            status if status.success() => Ok(None),
-            status if says_hole => Ok(Some(probe.ended(status))),
-            status => Err(format!("{}; it must end with 0 (safe) or 1 (vulnerable)", probe.ended(status))),
-        }
+        Probe::start(self)?.finish(self)
     }
 }

@@ -7,9 +7,10 @@ use suture_host::trust::permission;
 use suture_patch::PatchState;
 use suture_text::page::{counted, listed};
 
-use super::patching::{Fault, Finished, Operation};
+use super::patching::{Fault, Operation};
+use super::probe::Probe;
 use super::service::{self, Service};
-use super::snapshot;
+use super::{coverage, snapshot};
 use crate::messages::{Answer, Broken, Check, Job, Observed, Phase, TIMED, Trial, patch_path};
 
 /// After so many runs of the load, a service that has not run gets no requests from it.
@@ -27,13 +28,25 @@ struct Run<'j> {
     observed: Observed,
     /// Whether the patch may make the service compile its code again.
     warms_up: bool,
+    /// The probes that wait with open connections.
+    held: Vec<Probe>,
 }
 
 pub(super) fn run(job: &Job) -> Answer {
     let steps: &[Step<'_>] = match job.trial {
         Trial::Exposed if !job.settings.has_probe() => &[("same-build", Run::code)],
         Trial::Exposed => &[("same-build", Run::code), ("hole-shown", Run::hole_shown)],
-        Trial::Protected => &[("hole-closed", Run::hole_closed), ("hole-returns", Run::hole_returns)],
+        Trial::Protected { .. } => &[
+            ("hole-closed", Run::hole_closed),
+            ("old-connections", Run::old_connections),
+            ("applied-again", Run::applied_again),
+            ("hole-returns", Run::hole_returns),
+        ],
+        Trial::Fixed { .. } => &[("fixed-build", Run::fixed_build)],
+        Trial::Traced(ref paths) => {
+            let reached = coverage::record(job, paths).map_err(|why| Broken::Setup(why.to_string()))?;
+            return Ok(Observed { reached, ..Observed::default() });
+        }
         Trial::Patched | Trial::Control(_) => &[
             ("apply-under-load", |run| run.under_load("apply")),
             ("load", Run::timed_load),
@@ -44,7 +57,12 @@ pub(super) fn run(job: &Job) -> Answer {
         Trial::Save { .. } | Trial::Restore { .. } => &[("snapshot", Run::snapshot)],
     };
     let mut run = Run::start(job)?;
-    for (name, step) in steps.iter().filter(|(name, _)| *name != "tests" || job.settings.tests.is_some()) {
+    let applies = |(name, _): &&Step<'_>| match *name {
+        "tests" => job.settings.tests.is_some(),
+        "old-connections" => matches!(job.trial, Trial::Protected { probe_holds: true }),
+        _ => true,
+    };
+    for (name, step) in steps.iter().filter(applies) {
         match step(&mut run) {
             Ok(detail) => run.observed.checks.push(Check::new(name, true, detail)),
             Err(Fault::Setup(why)) => return Err(Broken::Setup(why)),
@@ -58,40 +76,57 @@ pub(super) fn run(job: &Job) -> Answer {
 }
 
 impl<'j> Run<'j> {
-    /// Starts the service, finds the deltas for its builds, and applies the base patches.
+    /// Starts the service, finds the deltas for its builds, applies the base patches, and lets it serve the load once.
     fn start(job: &'j Job) -> Result<Self, Broken> {
         let bundle =
             permission::read_patch(&patch_path(job.bases)).map_err(|why| Broken::Setup(why.in_one_line()))?;
-        let builds = || bundle.facts();
-        let ids = builds().map(|facts| facts.old_build_id.clone()).collect();
-        let service = Service::start(&job.settings, ids).map_err(Broken::Setup)?;
-        let running: Vec<_> = service::processes()
-            .flat_map(|target| target.modules)
-            .filter_map(|module| module.build)
-            .collect();
-        let deltas: Vec<_> = builds()
-            .filter(|facts| running.contains(&facts.old_build_id))
-            .map(|facts| facts.id.clone())
-            .collect();
-        if deltas.is_empty() {
-            let wanted: Vec<_> =
-                builds().map(|facts| format!("{} ({})", facts.program, facts.old_build_id)).collect();
+        let is_fixed = matches!(job.trial, Trial::Fixed { .. });
+        let builds = || {
+            bundle
+                .facts()
+                .map(|facts| (facts, if is_fixed { &facts.new_build_id } else { &facts.old_build_id }))
+        };
+        let (command, ids) =
+            (service::start_command(&job.settings), builds().map(|(_, id)| id.clone()).collect());
+        let mut service = Service::start(&job.settings, &command, ids).map_err(Broken::Setup)?;
+        service.warm_up().map_err(Broken::Setup)?;
+        let modules: Vec<_> = service::processes().flat_map(|target| target.modules).collect();
+        let (mut observed, mut warms_up) = (Observed::default(), false);
+        for (facts, id) in builds() {
+            let Some(module) = modules.iter().find(|module| module.build.as_ref() == Some(id)) else {
+                continue;
+            };
+            observed.deltas.push(facts.id.clone());
+            observed.paths.insert(id.clone(), module.path.clone());
+            warms_up |= facts.warms_up();
+        }
+        if observed.deltas.is_empty() {
+            let wanted: Vec<_> = builds().map(|(facts, id)| format!("{} ({id})", facts.program)).collect();
             return Err(Broken::OtherBuild(format!("no process in the sandbox has {}", listed(&wanted, 4))));
         }
-        for base in (0..job.bases).map(patch_path) {
+        for base in (0..job.bases).filter(|_| !is_fixed).map(patch_path) {
             let applied = Operation::begin("apply", &base, &service).and_then(Operation::finish);
             applied.map_err(|(Fault::Check(why) | Fault::Setup(why))| {
                 Broken::Setup(format!("for a base patch, {why}"))
             })?;
         }
-        let warms_up = builds().any(|facts| facts.warms_up() && deltas.contains(&facts.id));
-        Ok(Self { job, service, warms_up, observed: Observed { deltas, ..Observed::default() } })
+        if !matches!(job.trial, Trial::Fixed { .. } | Trial::Save { .. } | Trial::Restore { .. }) {
+            let served = service.run("load", &job.settings.load);
+            served.map_err(|why| Broken::Setup(format!("without the patch, {why}")))?;
+        }
+        Ok(Self { job, service, observed, warms_up, held: Vec::new() })
     }
 
-    fn operate(&mut self, verb: &'static str) -> Result<Finished, Fault> {
-        let finished = Operation::begin(verb, &patch_path(self.job.bases), &self.service)?.finish()?;
-        self.observed.pause_us = self.observed.pause_us.max(Some(finished.pause_us));
-        Ok(finished)
+    fn operate(&mut self, verb: &'static str) -> Result<(), Fault> {
+        let pause = Operation::begin(verb, &patch_path(self.job.bases), &self.service)?.finish()?;
+        self.observed.pause_us = self.observed.pause_us.max(Some(pause));
+        Ok(())
+    }
+
+    /// Notes the old code that is still in effect under the patch.
+    fn note_obstacle(&mut self) {
+        let mut all = service::processes().flat_map(|process| process.old_code);
+        self.observed.obstacle = all.find(|(id, _)| self.observed.deltas.contains(id)).map(|(_, code)| code);
     }
 
     /// Checks that the service runs the code of its files and base patches, and no other.
@@ -115,15 +150,65 @@ impl<'j> Run<'j> {
     }
 
     fn hole_shown(&mut self) -> Result<String, Fault> {
-        Ok(self.service.probe()?.ok_or_else(|| "`probe` shows no hole".to_owned())?)
+        let probe = Probe::start(&mut self.service)?;
+        self.observed.probe_holds = probe.holds();
+        Ok(probe.finish(&mut self.service)?.ok_or_else(|| "`probe` shows no hole".to_owned())?)
+    }
+
+    /// Opens the connections of a probe that goes on later.
+    fn hold(&mut self) -> Result<(), Fault> {
+        if matches!(self.job.trial, Trial::Protected { probe_holds: true }) {
+            self.held.push(Probe::start(&mut self.service)?);
+        }
+        Ok(())
+    }
+
+    /// Finishes the probes that were held last.
+    fn release(&mut self, count: usize) -> Result<(), String> {
+        self.held.drain(self.held.len().saturating_sub(count)..).try_for_each(|probe| {
+            probe.finish(&mut self.service)?.map_or(Ok(()), |how| Err(format!("on an old connection, {how}")))
+        })
+    }
+
+    fn safe(&mut self) -> Result<(), String> {
+        self.service.probe()?.map_or(Ok(()), Err)
     }
 
     fn hole_closed(&mut self) -> Result<String, Fault> {
-        let Finished { caveat, .. } = self.operate("apply")?;
-        match self.service.probe()? {
-            None => Ok(format!("`probe` shows no hole, and the service still answers{caveat}")),
-            Some(how) => Err((how + &caveat).into()),
+        self.hold()?;
+        self.hold()?;
+        self.operate("apply")?;
+        self.safe()?;
+        Ok("`probe` shows no hole, and the service still answers".to_owned())
+    }
+
+    fn old_connections(&mut self) -> Result<String, Fault> {
+        self.release(1)?;
+        Ok("`probe` shows no hole on a connection from before the patch".to_owned())
+    }
+
+    fn applied_again(&mut self) -> Result<String, Fault> {
+        self.hold()?;
+        self.operate("revert")?;
+        self.service.run("load", &self.job.settings.load)?;
+        self.operate("apply")?;
+        self.release(2)?;
+        self.safe()?;
+        self.note_obstacle();
+        Ok("`probe` shows no hole after a revert, more load and a second apply".to_owned())
+    }
+
+    /// Gives the fixed build the requests that the patched copy had.
+    fn fixed_build(&mut self) -> Result<String, Fault> {
+        self.service.run("load", &self.job.settings.load)?;
+        if let Trial::Fixed { runs, .. } = &self.job.trial {
+            runs.iter().take(TIMED + 1).try_for_each(|runs| self.load(*runs).map(drop))?;
         }
+        if !self.job.settings.has_probe() {
+            return Ok("it serves the load".to_owned());
+        }
+        self.safe()?;
+        Ok("it serves the load, and `probe` shows no hole".to_owned())
     }
 
     fn hole_returns(&mut self) -> Result<String, Fault> {
@@ -141,7 +226,7 @@ impl<'j> Run<'j> {
         let (pids, patch) = (self.service.pids(), patch_path(self.job.bases));
         let before = service::activity(&pids);
         let is_idle = || service::activity(&pids) == before;
-        let Finished { pause_us: pause, caveat } = self.phase(|service, phase| {
+        let pause = self.phase(|service, phase| {
             let mut operation = loop {
                 // A run may be over before its requests show. Then the operation begins with the next.
                 let has_shown = phase.runs > 0 && !is_idle();
@@ -162,7 +247,7 @@ impl<'j> Run<'j> {
             operation.finish()
         })?;
         self.observed.pause_us = self.observed.pause_us.max(Some(pause));
-        Ok(format!("the service was stopped for {pause} µs{caveat}"))
+        Ok(format!("the service was stopped for {pause} µs"))
     }
 
     fn load(&mut self, runs: u32) -> Result<String, Fault> {
@@ -191,6 +276,7 @@ impl<'j> Run<'j> {
         }?;
         self.observed.memory =
             self.service.pids().into_iter().filter_map(suture_os::process::memory_in_use).sum();
+        self.note_obstacle();
         Ok(detail)
     }
 

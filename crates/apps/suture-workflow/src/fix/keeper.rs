@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use suture_agent::{BundleStatus, Probation, Wanted};
+use suture_host::listing::fixes::probe_file;
 use suture_host::{Failure, files, software};
 use suture_node::StateDirectory;
 use suture_patch::PatchState;
 use suture_proposal::bundle::{Opened, Record};
 use suture_proposal::daemons::{Daemon, rule, written};
 use suture_proposal::update::{Fate, Fates, Update};
+use suture_trust::Probed;
 use toml::{Table, Value};
 
 use crate::Voice;
@@ -174,7 +176,7 @@ impl Keeper {
     pub(super) fn keep(
         mut self,
         name: &str,
-        bundle: &[u8],
+        (bundle, probed): (&[u8], &Probed),
         daemons: &[Daemon],
         probation: Duration,
         voice: &dyn Voice,
@@ -189,6 +191,9 @@ impl Keeper {
         let named = earlier.iter().flat_map(Kept::names).map(|name| Daemon { name, ..Daemon::default() });
         let mut rule = rule(&file, &named.chain(daemons.iter().cloned()).collect::<Vec<_>>());
         rule.insert("probation".to_owned(), format!("{}ms", probation.as_millis()).into());
+        if !probed.0.is_empty() {
+            write(&probe_file(&bundles().join(&file)), 0o644, serde_json::json!(probed).to_string())?;
+        }
         write(&bundles().join(file), 0o644, bundle)?;
         self.patches.push(Kept::read(rule)?);
         self.store(voice)?;
@@ -249,6 +254,8 @@ impl Keeper {
         }
         self.store(voice)?;
         for file in gone.iter().map(|kept| bundles().join(&kept.file)) {
+            // Only a bundle that was rehearsed has one.
+            let _ = fs::remove_file(probe_file(&file));
             fs::remove_file(&file).map_err(|error| files::unwritable(&file, &error))?;
         }
         if self.patches.is_empty() {

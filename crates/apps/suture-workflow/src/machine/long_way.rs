@@ -28,7 +28,14 @@ pub(crate) fn build(
     let work = scratch()?;
     write(&work.path().join(REQUEST), 0o644, request)?;
     marks.map_or(Ok(()), |marks| write(&work.path().join(PROJECT_FILE), 0o644, marks))?;
-    Suture::new(&[pipeline::COMMAND, REQUEST]).by_root(needs_root).run(work.path(), voice)
+    let mut outcome =
+        Suture::new(&[pipeline::COMMAND, REQUEST]).by_root(needs_root).run(work.path(), voice)?;
+    if let Outcome::Built(built) = &mut outcome {
+        let mut kept = work.path().read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+        let fixed = kept.find(|file| file.extension().is_some_and(|end| end == "new"));
+        built.fixed_build = fixed.and_then(|file| std::fs::read(file).ok());
+    }
+    Ok(outcome)
 }
 
 /// Any document of a child.

@@ -64,6 +64,7 @@ impl<'t> Evidence<'t> {
             Outcome::Built(built) => built,
         };
         let mut fates = step.all(&match &built.whole {
+            whole if built.split.is_some() && whole.old_state().is_some() => open(whole.old_state()),
             whole if whole.delta.is_some() => Fate::Live,
             whole if whole.changes_nothing() => Fate::NotInProgram,
             whole => open(whole.refusal()),

@@ -102,6 +102,10 @@ impl Maker<'_> {
                 return Ok(());
             }
         };
+        // Only a JVM can tell whether it has results of the old code.
+        if let Some(why) = built.chosen().old_state().filter(|_| built.split.is_none() && !target.is_jar()) {
+            return Err(Failure::usage(why));
+        }
         let replaced: BTreeSet<_> = built.chosen().replaced().cloned().collect();
         // This may be only the delta of the earlier steps, which may or may not have brought this fix along.
         if !evidence.taken.is_empty() && replaced.is_subset(&evidence.replaced) {
@@ -157,7 +161,14 @@ impl Maker<'_> {
             fix => fix.clone().unwrap_or_default(),
         };
         let diff = String::from_utf8_lossy(&diff).into_owned();
-        Ok(Delta { bytes, facts, origin: record.origin(), diff, fates: Fates::new() })
+        Ok(Delta {
+            bytes,
+            facts,
+            fixed_build: built.fixed_build.clone(),
+            origin: record.origin(),
+            diff,
+            fates: Fates::new(),
+        })
     }
 
     /// A jar goes live without its sources, so they may be missing.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::software::Service;
 use suture_host::audit::act::INTERRUPTED;
@@ -12,15 +12,16 @@ use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::rehearsal;
 use suture_proposal::update::Update;
 use suture_rehearsal::{Settings, Summary};
-use suture_trust::{Digest, TestResult};
+use suture_trust::Digest;
 
-use super::Supply;
+use super::{Supply, reason};
 use crate::Voice;
 use crate::ecosystems::{Job, Rehearsal};
 use crate::machine::long_way::Suture;
 use crate::machine::{scratch, write};
 
 const BUNDLE: &str = "fix.bundle";
+const SETTINGS: &str = "rehearsal.toml";
 
 struct Trial {
     /// The digest of the rehearsal file.
@@ -47,22 +48,23 @@ pub(crate) fn run(
         if made.deltas.iter().filter(runs).any(|delta| is_untried(&trials, delta)) {
             voice.step(&format!("rehearsing with {}", service.name));
             // Another service with the same library may start where this one doesn't.
-            match once(work.path(), update, service, supply, voice) {
+            let trial =
+                offered(work.path(), (update, made), supply, voice).transpose().unwrap_or_else(|| {
+                    let (file, derived) =
+                        (work.path().join(SETTINGS), derived(work.path(), update, service, supply)?);
+                    write(&file, 0o644, derived.settings)?;
+                    once(work.path(), &file, &[], supply, voice)
+                        .map(|trial| Trial { warning: derived.warning, ..trial })
+                });
+            match trial {
                 Ok(trial) => trials.push(trial),
                 Err(failure) if failure.code == INTERRUPTED => return Err(failure),
                 Err(failure) => problem = Some(failure),
             }
         }
     }
-    let all = || trials.iter().map(|trial| &trial.summary);
-    if let Some(check) = all().flat_map(|summary| &summary.checks).find(|check| !check.passed) {
-        return Err(Failure::refused(format!(
-            "the patch fails the check `{}` of its rehearsal: {}",
-            check.name, check.detail
-        )));
-    }
-    if all().any(|summary| !summary.passed || summary.checks.is_empty()) {
-        return Err(Failure::refused("the rehearsal has ended without passing its checks"));
+    if let Some(why) = trials.iter().find_map(|trial| trial.summary.failure()) {
+        return Err(Failure::refused(why));
     }
     // A module that only the nodes' own settings load is in no copy. Its program is.
     let family = |delta: &Delta| {
@@ -84,55 +86,81 @@ pub(crate) fn run(
         );
         return Err(failure.why(&why).help(help));
     }
-    let resource = |name: &str, digest: &dyn ToString| json!({ "name": name, "digest": { "sha256": digest.to_string() } });
-    let settings = trials.iter().map(|trial| resource("rehearsal.toml", &trial.settings));
+    let settings: Vec<_> = trials.iter().map(|trial| (SETTINGS.to_owned(), trial.settings)).collect();
     let untried = made.deltas.iter().filter(|delta| is_untried(&trials, delta));
     let untried = untried.map(|delta| format!("no copy has loaded {}", delta.facts.program));
-    let mut fields = json!({
-        "result": "PASSED",
-        "configuration": settings.chain(all().flat_map(|summary| &summary.deltas).map(|id| resource("delta", id))).collect::<Value>(),
-        "passedTests": all().flat_map(|summary| &summary.checks).map(|check| &check.name).collect::<BTreeSet<_>>(),
-        "warnedTests": untried.chain(trials.iter().filter_map(|trial| trial.warning.clone())).collect::<Value>(),
-    });
-    let times = [
-        all().filter_map(|summary| summary.longest_pause_us).max(),
-        all().filter_map(|summary| summary.warm_up_ms).max(),
-    ];
-    for (key, time) in
-        [TestResult::PAUSE, TestResult::WARM_UP].into_iter().zip(times).filter(|(_, time)| time.is_some())
-    {
-        fields[key] = json!(time);
-    }
-    Ok(fields)
+    let warned = untried.chain(trials.iter().filter_map(|trial| trial.warning.clone())).collect();
+    let summary = trials.into_iter().map(|trial| trial.summary).reduce(Summary::and).unwrap_or_default();
+    Ok(summary.predicate(&settings, warned).into())
+}
+
+/// Rehearses only if the user has written a rehearsal file. One that doesn't work says nothing about the patch.
+pub(crate) fn as_offered(
+    bundle: &[u8],
+    built: (&Update, &Made),
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> Result<Option<Summary>, Failure> {
+    let work = scratch()?;
+    write(&work.path().join(BUNDLE), 0o644, bundle)?;
+    let trial = match offered(work.path(), built, supply, voice) {
+        Err(failure) if failure.code != INTERRUPTED => {
+            voice.note(&format!("{} can't judge the patch: {}", own_file(built.0), reason(&failure)));
+            None
+        }
+        trial => trial?,
+    };
+    Ok(trial.map(|trial| trial.summary))
 }
 
 fn own_file(update: &Update) -> String {
     format!("{}.rehearsal.toml", plain(&update.subject))
 }
 
+/// A derived rehearsal has no answers to compare, so only this one runs the fixed builds.
+fn offered(
+    work: &Path,
+    (update, made): (&Update, &Made),
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> Result<Option<Trial>, Failure> {
+    let file = supply.place(&own_file(update));
+    if !file.exists() {
+        return Ok(None);
+    }
+    let mut fixed = Vec::new();
+    for delta in &made.deltas {
+        if let Some(content) = &delta.fixed_build {
+            write(&work.join(&delta.facts.id), 0o644, content)?;
+            fixed.push(delta.facts.id.as_str());
+        }
+    }
+    let trial = once(work, &file, &fixed, supply, voice)?;
+    trial.summary.warnings.iter().for_each(|warning| voice.note(&suture_text::page::clean(warning)));
+    let warning = Some(format!("the copy ran as the author's own {} says", own_file(update)));
+    Ok(Some(Trial { warning, ..trial }))
+}
+
 fn once(
     work: &Path,
-    update: &Update,
-    service: &Service,
+    file: &Path,
+    fixed: &[&str],
     supply: &Supply,
     voice: &dyn Voice,
 ) -> Result<Trial, Failure> {
-    let offered = Some(supply.place(&own_file(update))).filter(|file| file.exists());
-    let (file, warning) = if let Some(file) = offered {
-        (file, Some(format!("the copy ran as the author's own {} says", own_file(update))))
-    } else {
-        let (file, derived) = (work.join("rehearsal.toml"), derived(work, update, service, supply)?);
-        write(&file, 0o644, derived.settings)?;
-        (file, derived.warning)
-    };
-    let bytes = files::read(&file, "the rehearsal file")?;
-    let installs = Settings::parse(&files::text(&file, "the rehearsal file", &bytes)?)
+    let bytes = files::read(file, "the rehearsal file")?;
+    let installs = Settings::parse(&files::text(file, "the rehearsal file", &bytes)?)
         .is_ok_and(|settings| !settings.packages.is_empty());
     let command = Suture::new(&["rehearse", BUNDLE])
         .with("settings", [file])
+        .with("fixed", fixed)
         .with("cache", [&supply.cache])
         .with("sources", &supply.sources);
-    Ok(Trial { settings: Digest::of(&bytes), summary: command.by_root(installs).run(work, voice)?, warning })
+    Ok(Trial {
+        settings: Digest::of(&bytes),
+        summary: command.by_root(installs).run(work, voice)?,
+        warning: None,
+    })
 }
 
 /// Derives a rehearsal file, and puts what it needs into `work`.

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::Serialize;
+use suture_fleet_api::exposure::PatchEvidence;
 use suture_fleet_api::scan::{AdvisorySource, Impact, Judged, Scan, ScanVerdict, Vulnerability};
 use suture_fleet_api::software::{Acceptance, Component, Gap, LoadedFile, Service};
-use suture_host::listing::fixes::{Fix, protecting};
+use suture_host::listing::fixes::{Fix, InProcess, in_process};
 use suture_host::software::Running;
 use suture_text::page::listed;
 
@@ -36,6 +37,10 @@ pub struct Row {
     /// The verdict.
     #[serde(flatten)]
     pub verdict: ScanVerdict,
+    /// What is known about the effect of their patch, if they have one.
+    pub evidence: Option<PatchEvidence>,
+    /// Why that patch doesn't protect them.
+    pub obstacle: Option<String>,
     /// The name of the processes.
     pub process: String,
     /// Their ids.
@@ -63,20 +68,27 @@ impl Report {
         for Running { service, pids, .. } in running {
             let mut rows = BTreeMap::new();
             for pid in pids {
-                let patches = protecting(fixes, service, *pid);
-                let is_patched =
-                    |file: &LoadedFile, id: &str| patches.iter().any(|fix| fix.closes(service, file, id));
+                let patches = in_process(fixes, service, *pid);
+                let is_patched = |file: &LoadedFile, id: &str| {
+                    patches
+                        .iter()
+                        .any(|patch| patch.obstacle.is_none() && patch.fix.closes(service, file, id))
+                };
                 for (id, judged) in scan.assess(service, &is_patched, Timestamp::now()).verdicts {
-                    let row = rows
-                        .entry((id, judged.verdict.clone()))
-                        .or_insert_with(|| Row::of(scan, service, judged));
+                    let (evidence, obstacle) = evidence(scan, service, &judged, &patches).unzip();
+                    let obstacle = obstacle.flatten();
+                    let row = rows.entry((id, judged.verdict.clone(), evidence)).or_insert_with(|| Row {
+                        evidence,
+                        obstacle,
+                        ..Row::of(scan, service, judged)
+                    });
                     row.pids.push(*pid);
                 }
             }
             verdicts.extend(rows.into_values());
         }
         verdicts.sort_by_cached_key(|row: &Row| {
-            (row.verdict.clone(), Reverse(row.vulnerability.rank()), row.id.clone())
+            (row.verdict.clone(), Reverse(row.vulnerability.rank()), row.id.clone(), row.evidence)
         });
         let unchecked = Unchecked::of(scan, running.iter().map(|running| &running.service));
         Self { verdicts, unchecked, advisories: scan.sources.clone() }
@@ -88,7 +100,37 @@ impl Report {
     }
 }
 
+/// The best evidence for a verdict among the patches of a process.
+fn evidence(
+    scan: &Scan,
+    service: &Service,
+    Judged { verdict, file, finding }: &Judged<'_>,
+    patches: &[InProcess<'_>],
+) -> Option<(PatchEvidence, Option<String>)> {
+    let of_patch = |InProcess { fix, obstacle }: &InProcess<'_>| {
+        let id = scan.names(&finding.id).find(|id| fix.closes(service, file, id))?;
+        match (verdict, obstacle) {
+            (ScanVerdict::Patched, None) => {
+                Some((PatchEvidence::of_probe(fix.is_verified(service, id)), None))
+            }
+            (ScanVerdict::Open, Some(_)) => Some((PatchEvidence::NotProtected, obstacle.clone())),
+            _ => None,
+        }
+    };
+    patches.iter().filter_map(of_patch).max()
+}
+
 impl Row {
+    /// Its evidence, for people.
+    pub fn evidence_text(&self) -> Option<String> {
+        let words = self.evidence?.words();
+        Some(
+            self.obstacle
+                .as_ref()
+                .map_or_else(|| words.to_owned(), |why| format!("{words} by its patch: {why}")),
+        )
+    }
+
     fn of(scan: &Scan, service: &Service, Judged { verdict, file, finding }: Judged<'_>) -> Self {
         let fixed_in = if let Impact::FixedIn(to) = &finding.impact { Some(to.clone()) } else { None };
         let next = match (registry(finding.component.ecosystem).zip(fixed_in.as_ref()), &file.replaced_by) {
@@ -105,6 +147,8 @@ impl Row {
             vulnerability: scan.vulnerabilities.get(&finding.id).cloned().unwrap_or_default(),
             next: (verdict == ScanVerdict::Open).then_some(next),
             verdict,
+            evidence: None,
+            obstacle: None,
             process: service.name.clone(),
             pids: Vec::new(),
             path: file.path.clone(),

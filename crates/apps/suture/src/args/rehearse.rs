@@ -13,6 +13,8 @@ const FILE: &str = r#"The rehearsal file (a shell runs the commands):
   load = "checks/replay"               # must print the same with and without the patch
   tests = "checks/all"                 # optional; must pass with and without the patch
   probe = "checks/hole"                # 0: safe; 1, or a crash of the service: vulnerable
+                                       # it may call $HOLD after connecting, to test old connections
+  verifies = ["CVE-2099-0001"]         # what the probe tests, if the bundle closes more than one
   # Optional: a snapshot from before the patch must load after it, and the reverse.
   snapshot.save = "checks/dump > $SNAPSHOT"
   snapshot.load = "checks/restore < $SNAPSHOT"
@@ -29,7 +31,7 @@ const FILE: &str = r#"The rehearsal file (a shell runs the commands):
 /// Try a bundle on copies of the service, and sign the result
 ///
 /// A probe must show the vulnerability without the patch, and not with it. One copy is patched and
-/// reverted under load, and compared with an unpatched one.
+/// reverted under load, and compared with an unpatched one and with the fixed build.
 ///
 /// Each copy runs in a sandbox of bubblewrap. It has a loopback network, /usr and /etc read-only,
 /// and a private copy of the files that you name. It can't reach your key or other processes.
@@ -46,6 +48,10 @@ pub(crate) struct RehearseArgs {
     /// The rehearsal file
     #[arg(long, value_name = "FILE", default_value = "rehearsal.toml", value_hint = ValueHint::FilePath)]
     pub(crate) settings: PathBuf,
+
+    /// The build with the fix, which one copy runs in place of the old build; can be repeated
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    pub(crate) fixed: Vec<PathBuf>,
 
     /// A bundle or delta that every copy gets first; can be repeated, oldest first
     #[arg(long = "base", value_name = "FILE", value_hint = ValueHint::FilePath)]

@@ -41,14 +41,14 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
     Ok(exit)
 }
 
-/// Carries out the request of a parent process.
+/// Carries out the request of a parent process, and leaves the builds in the current directory.
 pub(super) fn serve(file: &Path, console: &Console) -> Result<Exit, Failure> {
     let request = serde_json::from_str(&files::read_text(file, "the build request")?).map_err(|error| {
         Failure::usage(format!("`{}` is not a build request", file.display()))
             .why(&error)
             .help("use `suture build`")
     })?;
-    let outcome = pipeline::run(&request, &mut Terminal::new(console, None, None))?;
+    let outcome = pipeline::run(&request, &mut Terminal::new(console, Some(Path::new(".")), None))?;
     console.print(&crate::console::in_one_line(&outcome)?).map(|()| Exit::Done)
 }
 

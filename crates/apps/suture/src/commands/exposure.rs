@@ -164,6 +164,9 @@ fn vulnerability(own: &VulnerabilityView, has_gaps: bool, look: &Look) -> String
             );
         }
     }
+    for (evidence, count) in &own.evidence {
+        page.prose(INDENT, "evidence:", Tone::Plain, &format!("{} {}", grouped(*count), evidence.words()));
+    }
     for next in &own.next {
         page.prose(INDENT, "next:   ", Tone::Strong, next);
     }

@@ -1,20 +1,22 @@
 //! `suture rehearse BUNDLE`: tries a bundle in sandboxes, and signs the result.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde::Serialize;
-use serde_json::{Map, Value, json};
 use suture_agent::DataBoundary;
 use suture_builder::System;
+use suture_bundle::Facts;
 use suture_bundle::dossier::Dossier;
 use suture_host::audit::act::{Act, content};
+use suture_host::listing::fixes;
 use suture_host::trust::{signing, statement_file};
-use suture_host::{Failure, builds, bundles, files, signer};
-use suture_rehearsal::{Outcome, Settings, Setup, Summary};
-use suture_text::page::{INDENT, Look, Page, Tone, clean};
-use suture_trust::{Digest, KeyId, Kind, Statement, Subject, TestResult};
+use suture_host::{Failure, builds, bundles, comparison, files, signer};
+use suture_rehearsal::{Delta, Settings, Setup, Summary};
+use suture_text::page::{INDENT, Look, Page, Tone, clean, listed};
+use suture_trust::{Digest, KeyId, Kind, Statement, Subject};
 
 use crate::args::RehearseArgs;
 use crate::console::{Console, Progress};
@@ -23,8 +25,6 @@ use crate::exit::Exit;
 const SETTINGS: &str = "the rehearsal file";
 const NO_SNAPSHOT: &str = "the dossier says that the patch modifies data, but snapshots were not checked; \
                            add `[snapshot]` to the rehearsal file";
-const NO_PROBE: &str =
-    "nothing has shown that the patch closes the hole; add a `probe` to the rehearsal file";
 const SETTINGS_BYTES_MAX: u64 = 64 << 10;
 
 #[derive(Serialize)]
@@ -34,8 +34,6 @@ struct Document {
     id: Digest,
     #[serde(flatten)]
     summary: Summary,
-    /// What the rehearsal file should check, and doesn't.
-    warnings: Vec<&'static str>,
     signed: Option<Signed>,
 }
 
@@ -64,29 +62,12 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
     let path = args.statements.clone().unwrap_or_else(|| statement_file::beside(&args.file));
     signer.as_ref().map_or(Ok(()), |_| files::check_directory_of(&path))?;
 
-    let Outcome { deltas, checks, pause_us, warm_up } = rehearse(args, &settings, &bundle)?;
-    let is_unchecked = !settings.has_snapshot() && modifies_data(contents.dossier);
-    let ids = contents.deltas.into_iter().map(|delta| delta.facts.id);
-    let (deltas, untried) = ids.partition(|id| deltas.contains(id));
-    let passed = checks.iter().all(|check| check.passed);
-    let mut document = Document {
-        schema: 1,
-        id: Digest::of(&bundle),
-        summary: Summary {
-            passed,
-            checks,
-            deltas,
-            untried,
-            longest_pause_us: pause_us,
-            warm_up_ms: warm_up.map(|time| time.as_millis() as u64),
-        },
-        warnings: is_unchecked
-            .then_some(NO_SNAPSHOT)
-            .into_iter()
-            .chain((!settings.has_probe()).then_some(NO_PROBE))
-            .collect(),
-        signed: None,
-    };
+    let mut summary = rehearse(args, &settings, &bundle, &contents.facts())?;
+    if !settings.has_snapshot() && modifies_data(contents.dossier) {
+        summary.warnings.insert(0, NO_SNAPSHOT.to_owned());
+    }
+    let passed = summary.passed;
+    let mut document = Document { schema: 1, id: Digest::of(&bundle), summary, signed: None };
     if let Some(signer) = signer {
         let key = signer.public_key().id();
         act.by(key.as_str());
@@ -119,7 +100,31 @@ fn read_settings(path: &Path) -> Result<(Settings, Digest), Failure> {
     Ok((settings, Digest::of(&bytes)))
 }
 
-fn rehearse(args: &RehearseArgs, settings: &Settings, bundle: &[u8]) -> Result<Outcome, Failure> {
+/// The build-id and the content of a file from `--fixed`.
+fn read_fixed(path: &Path, facts: &[Facts]) -> Result<(String, Vec<u8>), Failure> {
+    let content = files::read(path, "the fixed build")?;
+    let id = comparison::build_id(&content);
+    if facts.iter().all(|facts| facts.new_build_id != id) {
+        return Err(Failure::usage(format!("no delta of the bundle was made from `{}`", path.display()))
+            .help("name the file that `suture diff` got as --new, or that `suture build --keep` has left"));
+    }
+    Ok((id, content))
+}
+
+fn rehearse(
+    args: &RehearseArgs,
+    settings: &Settings,
+    bundle: &[u8],
+    facts: &[Facts],
+) -> Result<Summary, Failure> {
+    let fixed: BTreeMap<_, _> =
+        args.fixed.iter().map(|path| read_fixed(path, facts)).collect::<Result<_, _>>()?;
+    let deltas = facts.iter().map(|facts| Delta {
+        id: &facts.id,
+        build: &facts.old_build_id,
+        fixed: fixed.get(&facts.new_build_id).map(Vec::as_slice),
+    });
+    let (deltas, fix) = (&deltas.collect::<Vec<_>>(), fixes::Fix::of(&args.file, bundle, None)?);
     let bases = args.bases.iter().map(|path| files::read_perhaps_bundle(path, "the base patch"));
     let bases = bases.collect::<Result<Vec<_>, _>>()?;
     let named = [signer::PASSPHRASE_FILE, "SUTURE_AUDIT_KEY", "SSH_AUTH_SOCK"].map(std::env::var_os);
@@ -136,34 +141,23 @@ fn rehearse(args: &RehearseArgs, settings: &Settings, bundle: &[u8]) -> Result<O
     };
     let installed = (!settings.packages.is_empty()).then(install).transpose()?;
     let system = installed.as_ref().map(System::directory);
-    let setup = Setup { settings, directory, bundle, bases: &bases, secrets: &secrets, system };
+    let setup = Setup {
+        settings,
+        directory,
+        bundle,
+        deltas,
+        closes: &fix.vulnerabilities,
+        bases: &bases,
+        secrets: &secrets,
+        system,
+    };
     let progress = Cell::new(None);
     suture_rehearsal::rehearse(&setup, &|what| progress.set(Some(Progress::step(what))))
 }
 
-/// The statement names the checks. What they saw may describe the vulnerability, and is left out.
 fn statement(args: &RehearseArgs, document: &Document, settings: Digest) -> Result<Statement, Failure> {
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let checks = |passed: bool| -> Value {
-        document
-            .summary
-            .checks
-            .iter()
-            .filter(|check| check.passed == passed)
-            .map(|check| check.name.as_str())
-            .collect()
-    };
-    let settings = json!({"name": name(&args.settings), "digest": {"sha256": settings}});
-    let deltas = document.summary.deltas.iter().map(|id| json!({"name": "delta", "digest": {"sha256": id}}));
-    let mut fields = Map::from_iter([
-        ("result".to_owned(), json!(if document.summary.passed { "PASSED" } else { "FAILED" })),
-        ("configuration".to_owned(), std::iter::once(settings).chain(deltas).collect()),
-        ("passedTests".to_owned(), checks(true)),
-        ("failedTests".to_owned(), checks(false)),
-    ]);
-    fields
-        .extend(document.summary.longest_pause_us.map(|pause| (TestResult::PAUSE.to_owned(), json!(pause))));
-    fields.extend(document.summary.warm_up_ms.map(|time| (TestResult::WARM_UP.to_owned(), json!(time))));
+    let fields = document.summary.predicate(&[(name(&args.settings), settings)], Vec::new());
     let subject = Subject { name: name(&args.file), digest: document.id };
     let now = Timestamp::now();
     Statement::from_fields(
@@ -185,8 +179,27 @@ fn text(document: &Document, look: Look) -> String {
     for id in &document.summary.untried {
         page.prose(INDENT, "not tried:", Tone::Strong, &format!("delta {id:.12} is for another build"));
     }
-    for warning in &document.warnings {
-        page.prose(INDENT, "warning:", Tone::Warn, warning);
+    let Summary { functions, evidence, obstacle, warnings, .. } = &document.summary;
+    for (mark, when) in [
+        ("ran under load:", (false, true)),
+        ("ran at startup and under load:", (true, true)),
+        ("ran only at startup:", (true, false)),
+        ("never ran:", (false, false)),
+    ] {
+        let those =
+            functions.iter().flatten().filter(|reached| (reached.at_startup, reached.under_load) == when);
+        let names: Vec<_> = those.map(|reached| clean(&reached.function)).collect();
+        if !names.is_empty() {
+            page.prose(INDENT, mark, Tone::Strong, &listed(&names, 8));
+        }
+    }
+    for warning in warnings {
+        page.prose(INDENT, "warning:", Tone::Warn, &clean(warning));
+    }
+    match (obstacle, evidence) {
+        (Some(why), _) => page.prose(INDENT, "not protected:", Tone::Bad, &clean(why)),
+        (None, Some(evidence)) => page.prose(INDENT, "evidence:", Tone::Strong, evidence.words()),
+        (None, None) => {}
     }
     page.gap();
     let signed = match &document.signed {

@@ -27,6 +27,7 @@ mod recorded;
 mod refusals;
 mod refused;
 mod rehearsed;
+mod rehearsed_evidence;
 mod rehearsed_state;
 mod released;
 mod reproduced;

@@ -72,7 +72,7 @@ fn a_good_fix_gets_the_statement_that_the_policy_asks_for() {
     let output = suture(&here, &REHEARSE).arg("--json").envs(host.clone()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let answer: Value = serde_json::from_slice(&output.stdout).unwrap();
-    let all = "same-build hole-shown hole-closed hole-returns apply-under-load load tests revert-under-load \
+    let all = "same-build hole-shown hole-closed applied-again hole-returns apply-under-load load tests revert-under-load \
                code-restored same-output time memory";
     assert_eq!(checks(&answer, true).join(" "), all);
     assert!(!answer.to_string().contains("not compared"), "{answer}");
@@ -155,9 +155,9 @@ fn the_patch_waits_for_the_requests_of_the_load() {
     let start = "start = 'echo $$ > pid; exec ./service'";
     let warm_up =
         "warm_up = 'cd /proc/$(cat pid); until grep -q sleeping status; do :; done; cat maps > ~/maps'";
-    let slow_to_start =
-        "load = 'test ! -e maps || { sleep 1; cat /proc/$(cat pid)/maps | cmp maps; rm maps; }; ./service 0'";
-    assert_eq!(rehearse(&here, 0, &[start, warm_up, slow_to_start])["passed"], true);
+    let slow_to_start = "load = 'echo >> runs; test $(wc -l < runs) != 2 -o -e probed || { sleep 1; cat /proc/$(cat pid)/maps | cmp maps; }; ./service 0'";
+    let probe = "probe = 'touch probed; ! ./service -1 | grep 4711'";
+    assert_eq!(rehearse(&here, 0, &[start, warm_up, slow_to_start, probe])["passed"], true);
     assert!(rehearse(&here, 2, &[start, warm_up, "load = 'true'"]).to_string().contains("no requests"));
 }
 

@@ -57,7 +57,7 @@ fn compatible_snapshots_and_the_longest_pause_are_signed() {
     let answer = rehearse(&here, 0, SNAPSHOT);
     let result = signed(&here);
     assert!(result.passed.ends_with(&BOTH.map(str::to_owned)), "{result:?}");
-    assert_eq!(answer["warnings"], serde_json::json!([]));
+    assert!(!answer["warnings"].to_string().contains("snapshot"), "{answer}");
 
     let longest = answer["longest_pause_us"].as_u64().unwrap();
     assert_eq!(result.pause(), Some(Duration::from_micros(longest)));
@@ -110,6 +110,6 @@ fn a_patch_that_modifies_data_gets_a_warning_without_snapshots() {
     let dossier = fs::read_to_string(here.join("dossier.toml")).unwrap();
     fs::write(here.join("dossier.toml"), dossier.replace("answer to modified", "none")).unwrap();
     patch::bundle_of_fix(&here);
-    assert_eq!(rehearse(&here, 0, "")["warnings"], serde_json::json!([]));
+    assert!(!rehearse(&here, 0, "")["warnings"].to_string().contains("snapshot"));
     assert!(!signed(&here).passed.iter().any(|name| name.starts_with("snapshot")));
 }

@@ -6,6 +6,8 @@
 //! `DIFFERENTIAL_SEEDS=0..1000` selects the services, and `DIFFERENTIAL_SUTURE` another program to test.
 
 mod c;
+mod go;
+mod jvm;
 mod service;
 
 use std::collections::BTreeMap;
@@ -14,7 +16,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
-use service::{Language, SHAPES, Service};
+use service::{BUILDS, Language, SHAPES, Service, Shape};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Outcome {
@@ -63,27 +65,25 @@ fn suture(directory: &Path, arguments: &[&str]) -> Option<i32> {
 }
 
 /// The outcome of one fix, or how it breaks the rule.
-fn trial(language: &dyn Language, service: &Service) -> Result<Outcome, String> {
-    let directory = tempfile::tempdir().unwrap();
-    let (directory, probes) = (directory.path(), service.probes());
-    let [old, new] = [false, true].map(|is_fixed| language.build(service, is_fixed, directory));
+fn trial(language: &dyn Language, service: &Service, directory: &Path) -> Result<Outcome, String> {
+    let probes = service.probes();
+    match suture(directory, &[language.prepare(service, directory), vec!["-o", "fix.delta"]].concat()) {
+        Some(0) => {}
+        Some(3) => return Ok(Outcome::Refused),
+        exit => return Err(format!("the comparison exits with {exit:?}")),
+    }
     let warm = |build: &str| {
         let mut process = Process::start(language.start(&directory.join(build)));
         process.answers(&service.openings());
         let answers = process.answers(&probes);
         (process, answers)
     };
-    let ((mut process, before), (_, fixed)) = (warm(&old), warm(&new));
+    let [(mut process, before), (_, fixed)] = BUILDS.map(warm);
     assert_ne!(before, fixed, "the probes don't show the fix of {service:?}");
-    let diff =
-        [&["diff", "--old", &old, "--new", &new, "-o", "fix.delta"][..], language.choices(service)].concat();
-    match suture(directory, &diff) {
-        Some(0) => {}
-        Some(3) => return Ok(Outcome::Refused),
-        exit => return Err(format!("diff exits with {exit:?}")),
-    }
     let pid = process.0.id().to_string();
-    let operate = |verb| suture(directory, &[verb, "fix.delta", "--pid", &pid, "--deadline", "60s"]);
+    // Its loop never ends, so a wait for it can only time out.
+    let deadline = if service.fixed().shape == Shape::MovedCheck { "3s" } else { "60s" };
+    let operate = |verb| suture(directory, &[verb, "fix.delta", "--pid", &pid, "--deadline", deadline]);
     let (exit, patched) = (operate("apply"), process.answers(&probes));
     let is_no_worse = |answers: &[String]| {
         (0..probes.len()).all(|at| answers[at] == before[at] || answers[at] == fixed[at])
@@ -116,15 +116,18 @@ fn check(language: &dyn Language) {
     let (mut counts, mut faults) = (BTreeMap::<Outcome, u32>::new(), Vec::new());
     for seed in seeds() {
         let service = Service::generate(seed);
-        let fault = match trial(language, &service) {
-            Ok(outcome) if outcome == Outcome::Protected || !service.fixed().shape.must_go_live() => {
+        let (directory, shape) = (tempfile::tempdir().unwrap(), service.fixed().shape);
+        let needs_hook = matches!(shape, Shape::StartupWithHook | Shape::NewVariableWithHook);
+        let must_go_live = shape.must_go_live() && (language.has_hooks() || !needs_hook);
+        let fault = match trial(language, &service, directory.path()) {
+            Ok(outcome) if outcome == Outcome::Protected || !must_go_live => {
                 *counts.entry(outcome).or_default() += 1;
                 continue;
             }
             Ok(outcome) => format!("an ordinary fix ends as {outcome:?}"),
             Err(fault) => fault,
         };
-        faults.push(format!("seed {seed}, variant {}, {:?}: {fault}", service.variant, service.fixed()));
+        faults.push(format!("seed {seed} in {}, {:?}: {fault}", directory.keep().display(), service.fixed()));
     }
     println!("{counts:?}, {} faults", faults.len());
     assert!(faults.is_empty(), "{}", faults.join("\n"));
@@ -133,4 +136,14 @@ fn check(language: &dyn Language) {
 #[test]
 fn generated_fixes_keep_the_rule_with_gcc_and_clang() {
     check(&c::C);
+}
+
+#[test]
+fn generated_fixes_keep_the_rule_in_go() {
+    check(&go::Go);
+}
+
+#[test]
+fn generated_fixes_keep_the_rule_in_java() {
+    check(&jvm::Java);
 }

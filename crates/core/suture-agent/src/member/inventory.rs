@@ -55,7 +55,7 @@ impl<'a> View<'a> {
         let named = self.concerned().chain(self.fixed()).filter_map(move |(bundle, known)| {
             let process = &known.process;
             let is_on = self.agent.protects(bundle, process) && self.is_in_effect();
-            let why = process.why_exposed().filter(|_| is_on).map(|why| short(&why));
+            let why = process.why_exposed(bundle).filter(|_| is_on).map(|why| short(&why));
             let state = match () {
                 () if bundle.is_fixed_in(process) || bundle.method.is_update() && bundle.runs_in(process) => {
                     Protection::Fixed

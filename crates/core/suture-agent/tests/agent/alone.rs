@@ -74,7 +74,7 @@ impl Simulation {
             units: Vec::new(),
             builds: vec![OLD.to_owned()],
             patches: Vec::new(),
-            old_code: None,
+            old_code: Vec::new(),
             origin: suture_agent::Origin::default(),
         };
         self.processes.insert(pid, process.clone());
@@ -418,7 +418,7 @@ fn patches_applied_by_others_are_kept() {
         units: Vec::new(),
         builds: vec![OLD.to_owned()],
         patches: vec![("by-hand".to_owned(), PatchState::On)],
-        old_code: None,
+        old_code: Vec::new(),
         origin: suture_agent::Origin::default(),
     };
     sim.processes.insert(1, process.clone());

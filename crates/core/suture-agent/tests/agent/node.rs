@@ -167,7 +167,7 @@ impl Node {
             units: Vec::new(),
             builds,
             patches: Vec::new(),
-            old_code: None,
+            old_code: Vec::new(),
             origin: suture_agent::Origin::default(),
         };
         self.processes.insert(pid, process.clone());
@@ -175,7 +175,10 @@ impl Node {
     }
 
     pub(crate) fn set_old_code(&mut self, pid: i32, old_code: Option<&str>) {
-        let process = Process { old_code: old_code.map(str::to_owned), ..self.processes[&pid].clone() };
+        let of_patch = old_code.map(|code| (self.processes[&pid].patches[0].0.clone(), code.to_owned()));
+        let unrelated = ("another patch".to_owned(), "main runs only at startup".to_owned());
+        let old_code = [unrelated].into_iter().chain(of_patch).collect();
+        let process = Process { old_code, ..self.processes[&pid].clone() };
         self.processes.insert(pid, process.clone());
         self.input(Input::Seen(vec![process]));
     }

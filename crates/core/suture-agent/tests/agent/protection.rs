@@ -35,7 +35,7 @@ fn release(pid: i32, state: Protection) -> Inspected {
         units: Vec::new(),
         builds,
         patches: Vec::new(),
-        old_code: None,
+        old_code: Vec::new(),
         origin: Origin::default(),
     };
     let finding =

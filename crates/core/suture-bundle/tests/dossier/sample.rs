@@ -63,6 +63,7 @@ pub(crate) fn facts() -> Facts {
         code_bytes: 64,
         memory_bytes: 4096,
         notes: vec![],
+        already_run: vec![],
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) fn verdict(report: &Report, text: &mut Page) {
 }
 
 fn already_run(report: &Report, text: &mut Page) {
-    text.heading("a running process will not be protected");
+    text.heading("a process that has run this code will not be protected");
     for code in &report.already_run {
         text.prose(INDENT, "·", Tone::Bad, &format!("{} {}", brief(&code.function), code.why));
     }

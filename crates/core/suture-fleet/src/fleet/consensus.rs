@@ -29,6 +29,8 @@ pub struct Assessment {
     pub mixing: Mixing,
     /// What it changes and closes.
     pub fix: Fix,
+    /// What the probes of its rehearsals have verified.
+    pub probed: suture_trust::Probed,
 }
 
 impl Assessment {

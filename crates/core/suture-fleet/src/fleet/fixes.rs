@@ -6,18 +6,32 @@ use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{Conflict, Unavailable};
 use suture_patch::{Fix, Part, Relation, relate};
 use suture_rollout::{Input, Member, Phase};
+use suture_trust::Probed;
 
+use super::consensus::Assessment;
 use super::{BundleSource, Fleet};
 use crate::gated::GatedRollout;
 use crate::limits::line;
 
 /// The fixes of all bundles that could be read, by the SHA-256 of the bundle.
 #[derive(Debug, Default)]
-pub(super) struct Fixes(BTreeMap<String, Fix>);
+pub(super) struct Fixes(BTreeMap<String, Known>);
+
+#[derive(Debug)]
+struct Known {
+    fix: Fix,
+    probed: Probed,
+    /// The SHA-256 of the statements that were read.
+    statements: String,
+}
 
 impl Fixes {
     pub(super) fn get(&self, bundle: &str) -> Option<&Fix> {
-        self.0.get(bundle)
+        self.0.get(bundle).map(|known| &known.fix)
+    }
+
+    pub(super) fn probed(&self, bundle: &str) -> Option<&Probed> {
+        self.0.get(bundle).map(|known| &known.probed)
     }
 
     /// For each part of `other`, what the parts of `one` for the same build mean for it.
@@ -28,8 +42,12 @@ impl Fixes {
         let to = |theirs: &Part| {
             let mut own = parts(one).filter(|own| own.old == theirs.old).peekable();
             own.peek()?;
-            let known: Vec<_> =
-                self.0.values().flat_map(|fix| &fix.parts).filter(|part| part.old == theirs.old).collect();
+            let known: Vec<_> = self
+                .0
+                .values()
+                .flat_map(|known| &known.fix.parts)
+                .filter(|part| part.old == theirs.old)
+                .collect();
             Some(own.map(|own| relate(own, theirs, &known)).collect())
         };
         parts(other).filter_map(to).collect()
@@ -71,10 +89,15 @@ impl Fleet {
     /// Reads the bundles that it hasn't read yet. Call it now and then: a file may have been missing.
     pub fn read_bundles(&mut self, source: &mut dyn BundleSource) {
         for (digest, bundle) in &self.bundles {
-            if self.fixes.get(digest).is_none()
-                && let Ok(assessment) = source.assess(digest, bundle)
+            // Evidence also ends when its key is revoked.
+            let may_differ =
+                |known: &Known| known.statements != bundle.statements || !known.probed.0.is_empty();
+            if self.fixes.0.get(digest).is_none_or(may_differ)
+                && let Ok(Assessment { fix, probed, .. }) = source.assess(digest, bundle)
             {
-                self.fixes.0.insert(digest.clone(), assessment.fix);
+                self.fixes
+                    .0
+                    .insert(digest.clone(), Known { fix, probed, statements: bundle.statements.clone() });
             }
         }
     }

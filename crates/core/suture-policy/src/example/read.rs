@@ -117,6 +117,8 @@ struct WrittenStatement {
     digest: Option<String>,
     reason: Option<String>,
     passed: Option<bool>,
+    #[serde(default)]
+    verified: bool,
 }
 
 /// The examples of a file.
@@ -296,6 +298,7 @@ impl WrittenStatement {
             digest: self.digest.unwrap_or_else(|| digest.to_owned()),
             reason: self.reason,
             passed,
+            verified: self.verified,
         }
     }
 }

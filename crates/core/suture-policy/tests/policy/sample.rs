@@ -92,6 +92,7 @@ pub(crate) fn statement(by: &str, kind: Kind) -> Statement {
         digest: DIGEST.to_owned(),
         reason: Some("because".to_owned()),
         passed: (kind == Kind::Rehearsed).then_some(true),
+        verified: false,
     }
 }
 

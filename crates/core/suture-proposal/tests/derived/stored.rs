@@ -29,6 +29,7 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
         let origin = Origin { unrecorded: "by a test".into(), ..Origin::default() };
         Made {
             deltas: vec![Delta {
+                fixed_build: None,
                 facts: Payload::read(&bytes).unwrap().1,
                 bytes,
                 origin,

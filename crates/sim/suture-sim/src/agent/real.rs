@@ -84,7 +84,7 @@ fn processes(host: &Host) -> Vec<Process> {
         units: Vec::new(),
         builds,
         patches,
-        old_code: None,
+        old_code: Vec::new(),
         origin: suture_agent::Origin::default(),
     };
     host.has_process().then_some(process).into_iter().collect()

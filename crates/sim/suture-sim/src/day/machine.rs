@@ -42,7 +42,7 @@ impl Program {
             units: Vec::new(),
             builds: vec![self.release.build_id()],
             patches: self.patches.iter().map(|&(fix, is_on)| (fix.name().to_owned(), state(is_on))).collect(),
-            old_code: None,
+            old_code: Vec::new(),
             origin: Origin::default(),
         }
     }

@@ -191,7 +191,7 @@ impl Machine {
             units: Vec::new(),
             builds,
             patches: Vec::new(),
-            old_code: None,
+            old_code: Vec::new(),
             origin: Origin::default(),
         })
     }

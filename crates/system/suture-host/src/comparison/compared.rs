@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use suture_builder::{Provenance, Record};
 use suture_delta::format;
 use suture_delta::refusal::RefusalCode;
-use suture_delta::report::Report;
+use suture_delta::report::{AlreadyRun, Report};
 
 use super::{BuildFile, Choices, compare, options, own_marks, written};
 use crate::Failure;
@@ -34,6 +34,11 @@ pub struct Compared {
 }
 
 impl Compared {
+    /// Why its delta doesn't protect a process that has run the old code.
+    pub fn old_state(&self) -> Option<String> {
+        self.delta.as_ref().and(self.report.already_run.first()).map(AlreadyRun::warning)
+    }
+
     /// Compares two builds.
     pub fn of(
         old: &BuildFile<'_>,

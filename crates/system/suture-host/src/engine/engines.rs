@@ -120,13 +120,14 @@ impl Engines {
         for engine in self.0 {
             applied.extend(engine.patches(target).map_err(|why| refusal(&why))?);
         }
-        let old_code: Vec<_> =
-            applied.iter().flat_map(|patch| &patch.old_code).map(ToString::to_string).collect();
         Ok(Examined {
             pid: target.pid,
             modules: self.0.iter().flat_map(|engine| engine.modules(target)).collect(),
             patches: applied.iter().map(|patch| (patch.id.clone(), state(patch))).collect(),
-            old_code: (!old_code.is_empty()).then(|| suture_text::page::listed(&old_code, 3)),
+            old_code: applied
+                .iter()
+                .filter_map(|patch| Some((patch.id.clone(), patch.obstacle()?)))
+                .collect(),
         })
     }
 }

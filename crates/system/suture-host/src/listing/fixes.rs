@@ -3,24 +3,54 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use suture_authorization::Patch;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile, Service};
 use suture_process::TargetProcess;
 use suture_proposal::bundle::{Opened, Record};
 use suture_proposal::update::Fate;
+use suture_trust::{Digest, Probed, Received};
 
 use super::Process;
-use crate::engine::live::applied::PatchState;
+use crate::engine::live::applied::{Applied, PatchState};
 use crate::software::Running;
-use crate::trust::permission;
+use crate::trust::statement_file::{self, StatementFile};
+use crate::trust::{permission, trust_dir};
 use crate::{Failure, files};
 
 /// A bundle that names its vulnerabilities.
 pub struct Fix {
     /// The id of each delta, with the build that it is for.
     deltas: Vec<(String, String)>,
-    pub(super) vulnerabilities: BTreeSet<String>,
+    /// The ids that it closes.
+    pub vulnerabilities: BTreeSet<String>,
     /// What was built, if `fix` or `propose` made it.
     pub record: Option<Record>,
+    probed: Probed,
+}
+
+/// A fix that is on in a process.
+pub struct InProcess<'a> {
+    /// The fix.
+    pub fix: &'a Fix,
+    /// Why it doesn't protect the process.
+    pub obstacle: Option<String>,
+}
+
+/// Where `suture fix`, which signs nothing, keeps the result of a bundle's probe.
+pub fn probe_file(bundle: &Path) -> PathBuf {
+    statement_file::with_suffix(bundle, ".verified.json")
+}
+
+/// Evidence that can't be read or trusted doesn't count.
+fn probed(file: &Path, digest: Digest) -> Option<Probed> {
+    let Some(trust) = trust_dir::find(None) else {
+        return serde_json::from_slice(&files::read(&probe_file(file), "the evidence").ok()?).ok();
+    };
+    let root = statement_file::read_root(&trust).ok()?;
+    let lines = StatementFile::of(file, None).read_for(&root).ok()?;
+    let received: Vec<_> =
+        lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
+    Some(suture_trust::verify(&root, digest, &received, jiff::Timestamp::now()).probed())
 }
 
 /// Reads the bundles in `named` files and directories, or else those in the `usual` directories.
@@ -41,10 +71,14 @@ pub fn read(named: &[PathBuf], usual: &[PathBuf], cases: Option<&Path>) -> Resul
     Ok(fixes)
 }
 
-/// The fixes that protect a process now, as its memory shows.
-pub fn protecting<'a>(fixes: &'a [Fix], service: &Service, pid: i32) -> Vec<&'a Fix> {
+/// The fixes that a process runs now, as its memory shows.
+pub fn in_process<'a>(fixes: &'a [Fix], service: &Service, pid: i32) -> Vec<InProcess<'a>> {
     let Some(process) = examine(fixes, service, pid) else { return Vec::new() };
-    fixes.iter().filter(|fix| fix.runs_in(&process) && fix.is_whole_in(&process)).collect()
+    let running = fixes.iter().filter(|fix| fix.runs_in(&process)).filter_map(|fix| {
+        let obstacle = process.patches.iter().filter(|patch| fix.has(&patch.id)).find_map(Applied::obstacle);
+        (obstacle.is_some() || fix.is_whole_in(&process)).then_some(InProcess { fix, obstacle })
+    });
+    running.collect()
 }
 
 /// Adds the versions that live patches have brought into the processes, which may have vulnerabilities too.
@@ -67,24 +101,35 @@ fn examine(fixes: &[Fix], service: &Service, pid: i32) -> Option<Process> {
 
 impl Fix {
     fn read(file: &Path, cases: Option<&Path>) -> Result<Self, Failure> {
-        let patch = permission::read_patch(file)?;
+        Self::of(file, &files::read_perhaps_bundle(file, "the patch")?, cases)
+    }
+
+    /// The fix in a file with this content.
+    pub fn of(file: &Path, bytes: &[u8], cases: Option<&Path>) -> Result<Self, Failure> {
+        let patch = Patch::read(bytes).map_err(|error| permission::unusable(file, &error))?;
         let case =
             patch.case.as_ref().and_then(|id| crate::cases::classified(cases?, &id.parse().ok()?).ok());
         let of_case = case.iter().flat_map(|(case, _)| case.ids.iter().map(ToString::to_string));
         let of_name = patch.case.iter().map(|id| id.to_ascii_uppercase()).filter(|id| id.starts_with("CVE-"));
         let deltas = patch.facts().map(|facts| (facts.id.clone(), facts.old_build_id.clone()));
-        let record = file
-            .is_file()
-            .then(|| Opened::read(&files::read_bundle(file).ok()?).ok())
-            .flatten()
-            .map(|opened| opened.record);
+        let record = Opened::read(bytes).ok().map(|opened| opened.record);
         // A dossier has only the ids of CVE and GHSA.
         let live = record.iter().flat_map(|record| &record.fates).filter(|(_, fate)| **fate == Fate::Live);
         // The signed bundle says what the patch closes. The case may have got more ids since.
         let signed: BTreeSet<_> =
             patch.vulnerabilities.iter().chain(live.map(|(id, _)| id)).cloned().collect();
         let vulnerabilities = if signed.is_empty() { of_case.chain(of_name).collect() } else { signed };
-        Ok(Self { deltas: deltas.collect(), vulnerabilities, record })
+        Ok(Self {
+            deltas: deltas.collect(),
+            vulnerabilities,
+            record,
+            probed: probed(file, patch.digest).unwrap_or_default(),
+        })
+    }
+
+    /// Whether a probe has shown that it closes a vulnerability in the builds of a service.
+    pub fn is_verified(&self, service: &Service, id: &str) -> bool {
+        self.probed.covers(service.files.iter().filter(|file| self.changes(file)).map(|file| &file.build), id)
     }
 
     /// Whether it has the fix of a vulnerability for a file. That of a source package is in some of its files only.

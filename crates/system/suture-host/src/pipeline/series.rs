@@ -60,6 +60,13 @@ impl Job<'_> {
 /// What a build with some patches of a series shows about them.
 fn trial(pair: &Pair, compared: &Compared) -> Trial {
     let report = &compared.report;
+    // With such a fix in the patch, no other would count as protecting either.
+    if let Some(why) = compared.old_state() {
+        let has_run = |name: &String| report.already_run.iter().any(|code| code.function == *name);
+        let functions = report.changed.iter().filter(|function| has_run(&function.name));
+        let places = functions.map(|function| (function.file.clone(), function.name.clone()));
+        return Trial::Refused { why, places: places.collect() };
+    }
     let Some(why) = compared.refusal() else {
         let mut others = pair.provenance.package.iter().flat_map(|package| &package.also_changed);
         let changed = report.changed.iter().map(|function| &function.file);

@@ -6,7 +6,6 @@ use std::path::Path;
 use suture_builder::{Order as BuildOrder, Origins, Pair, Record, Release, Stage};
 use suture_bundle::BundledDelta;
 use suture_bundle::dossier::Origin;
-use suture_classes::jar::Jar;
 use suture_delta::format::{self, DeltaId};
 use suture_diff::critical::Marks;
 use suture_diff::{Earlier, Options};
@@ -16,6 +15,7 @@ use super::order::Order;
 use super::outcome::{Found, Outcome};
 use super::{Request, Step};
 use crate::builds::{self, Tree};
+use crate::comparison::build_id;
 use crate::comparison::{self, BuildFile, Choices, PROJECT_FILE};
 use crate::{Failure, files};
 
@@ -89,12 +89,6 @@ fn build(order: &Order<'_>, request: &Request<'_>, on_stage: &mut dyn FnMut(Stag
         running: running.as_deref(),
     };
     suture_builder::build(order, on_stage).map_err(|error| builds::failure(&error))
-}
-
-/// The build-id in hex; empty if there is none.
-fn build_id(content: &[u8]) -> String {
-    let of_jar = || Jar::open(content, content.len() as u64).ok().map(|jar| jar.build_id());
-    suture_elf::notes::identity(content).map_or_else(of_jar, |identity| identity.build_id).unwrap_or_default()
 }
 
 /// Restores the author's comparison options.

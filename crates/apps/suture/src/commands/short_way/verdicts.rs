@@ -33,7 +33,9 @@ pub(super) fn update(page: &mut Page, update: &Update, fates: &Fates, rows: &[&R
             (Some(ScanVerdict::Accepted(acceptance)), _) => {
                 ("accepted", Tone::Warn, Some(accepted(acceptance)))
             }
-            (Some(ScanVerdict::Patched), _) | (_, Some(Fate::Live)) => (live, Tone::Good, None),
+            (Some(ScanVerdict::Patched), _) | (_, Some(Fate::Live)) => {
+                (live, Tone::Good, row.and_then(|row| row.evidence_text()))
+            }
             (_, None) => ("to build", Tone::Warn, None),
             (_, Some(Fate::NotInProgram)) => {
                 ("not here", Tone::Faint, Some("the fix changes no code that runs".to_owned()))
@@ -50,7 +52,7 @@ pub(super) fn update(page: &mut Page, update: &Update, fates: &Fates, rows: &[&R
         for title in titles {
             line(page, mark, tone, &title);
         }
-        why.inspect(|why| line(page, "  why", Tone::Faint, why));
+        why.inspect(|why| line(page, if mark == live { "  evidence" } else { "  why" }, Tone::Faint, why));
         next.inspect(|next| line(page, "  next", Tone::Faint, next));
     }
     for (id, vulnerability) in &update.introduces {
@@ -73,7 +75,8 @@ pub(crate) fn report(page: &mut Page, report: &Report, is_shown: &dyn Fn(&Row) -
             }
             (ScanVerdict::Deferred, _) => {}
             (_, Some((last, names)))
-                if (&last.id, &last.verdict, &last.next) == (&row.id, &row.verdict, &row.next) =>
+                if (&last.id, &last.verdict, last.evidence, &last.next)
+                    == (&row.id, &row.verdict, row.evidence, &row.next) =>
             {
                 _ = names.insert(place);
             }
@@ -94,6 +97,7 @@ pub(crate) fn report(page: &mut Page, report: &Report, is_shown: &dyn Fn(&Row) -
         }
         let (component, names) = (&row.component, listed(&Vec::from_iter(names), 4));
         line(page, "  in", Tone::Faint, &format!("{} {} of {names}", component.name, component.version));
+        row.evidence_text().inspect(|evidence| line(page, "  evidence", Tone::Faint, evidence));
         row.next.as_ref().inspect(|next| line(page, "  next", Tone::Faint, next));
     }
     if !absent.is_empty() {

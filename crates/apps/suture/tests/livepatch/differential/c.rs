@@ -1,9 +1,8 @@
 //! Writes generated services in C.
 
 use std::path::Path;
-use std::process::Command;
 
-use super::service::{Gate, Language, Service, Shape, Storage};
+use super::service::{BUILDS, DIFF, Gate, Language, Service, Shape, Storage};
 use crate::support::{FLAGS, compilation, run};
 
 pub(super) struct C;
@@ -19,69 +18,45 @@ const COMPILERS: [&str; 6] = [
 const HEAD: &str = "#include <pthread.h>\n#include <stdio.h>\n#include <stdlib.h>\n#define APART __attribute__((weak, noinline))\nlong served;\n";
 
 impl Language for C {
-    fn build(&self, service: &Service, is_fixed: bool, directory: &Path) -> String {
-        let each = |text: &dyn Fn(usize) -> String| -> String {
-            (0..service.gates.len()).map(|number| text(number).replace('@', &format!("_{number}"))).collect()
-        };
-        let gates = each(&|number| source(&service.gates[number], is_fixed && number == 0));
-        let starts = each(&|_| "allocate@(); start@();".to_owned());
-        let cases = each(&|number| format!("case {number}: if (n) n = admits@(n); else open@(); break;"));
+    fn prepare(&self, service: &Service, directory: &Path) -> Vec<&str> {
+        let starts = service.each(false, |_| "allocate@(); start@();".to_owned());
+        let cases =
+            service.each(false, |_| "case NUMBER: if (n) n = admits@(n); else open@(); break;".to_owned());
         let main = format!(
             "int main(void) {{ long gate, n; {starts}\nwhile (scanf(\"%ld %ld\", &gate, &n) == 2) {{\n\
              switch (gate) {{ {cases} }} served++; printf(\"%ld\\n\", n); fflush(stdout); }} }}\n"
         );
-        let (path, name) = (directory.join("service.c"), if is_fixed { "new" } else { "old" });
-        std::fs::write(&path, [HEAD, &gates, &main].concat()).unwrap();
-        let compiler = COMPILERS[service.variant % COMPILERS.len()];
-        run(compilation(compiler, &directory.join(name), &path).args(FLAGS).arg("-pthread"));
-        name.to_owned()
-    }
-
-    fn start(&self, build: &Path) -> Command {
-        Command::new(build)
-    }
-
-    fn choices(&self, service: &Service) -> &[&str] {
-        if service.fixed().shape == Shape::NewMember {
-            &["--type", "object_0=compatible: it is padding"]
-        } else {
-            &[]
+        let (path, compiler) = (directory.join("service.c"), COMPILERS[service.variant % COMPILERS.len()]);
+        for (name, is_fixed) in BUILDS.into_iter().zip([false, true]) {
+            std::fs::write(&path, [HEAD, &service.each(is_fixed, source), &main].concat()).unwrap();
+            run(compilation(compiler, &directory.join(name), &path).args(FLAGS).arg("-pthread"));
         }
+        let choice = (service.fixed().shape == Shape::NewMember)
+            .then_some("--type=object_0=compatible: it is padding");
+        DIFF.into_iter().chain(choice).collect()
     }
 }
 
-/// The code of a gate. `@` stands for its number.
-fn source(gate: &Gate, is_fixed: bool) -> String {
+fn source(gate: &Gate) -> String {
     let [declarations, start, open, admits] = template(gate.shape);
     let (variable, allocate, kept) = match gate.storage {
         Storage::Scalar => ("long kept@;", "", "kept@"),
         Storage::Member => ("struct { long id, limit; } kept@;", "", "kept@.limit"),
         Storage::Heap => ("struct { long id, limit; } *kept@;", "kept@ = calloc(1, 16);", "kept@->limit"),
     };
-    let (mut limit, mut lines) = ("«LAX¦STRICT»".to_owned(), vec![variable.to_owned()]);
-    for level in (0..gate.depth).filter(|_| template(gate.shape).concat().contains("LIMIT")) {
-        lines.push(format!("HELPER long limit{level}@(void) {{ return {limit}; }}"));
-        limit = format!("limit{level}@()");
-    }
-    lines.push(format!(
-        "{declarations}\nAPART void allocate@(void) {{ {allocate} }}\nAPART void start@(void) {{ served++; {start} }}\n\
+    let code = format!(
+        "{variable}\n{declarations}\nAPART void allocate@(void) {{ {allocate} }}\nAPART void start@(void) {{ served++; {start} }}\n\
          APART void open@(void) {{ served++; {open} }}\nAPART long admits@(long n) {{ {admits} }}\n"
-    ));
+    );
     let words = [
-        ("LIMIT", limit.as_str()),
         ("CHECK", "«¦if (n > STRICT) return 0;»"),
         ("KEPT", kept),
         ("HELPER", if gate.inlines { "static" } else { "APART" }),
-        ("LAX", &gate.lax.to_string()),
-        ("STRICT", &gate.strict.to_string()),
     ];
-    let text = words.iter().fold(lines.join("\n"), |text, (word, meaning)| text.replace(word, meaning));
-    text.split(['«', '»'])
-        .map(|part| part.split_once('¦').map_or(part, |(old, new)| if is_fixed { new } else { old }))
-        .collect()
+    gate.expand(&code, "HELPER long NAME(void) { return VALUE; }\n", &words)
 }
 
-/// Declarations, startup code, the opening of a session, and the answer. `«old¦new»` is an edit.
+/// Declarations, startup code, the opening of a session, and the answer.
 #[expect(clippy::too_many_lines, reason = "it is a table")]
 fn template(shape: Shape) -> [&'static str; 4] {
     const OBJECT: &str = "struct object@ { long id, limit; } *session@;
@@ -188,6 +163,13 @@ fn template(shape: Shape) -> [&'static str; 4] {
             "",
             "«most@¦quota@.most» = LAX;",
             "CHECK return n <= «most@¦quota@.most»;",
+        ],
+        Shape::MovedCheck => [
+            "#include <semaphore.h>\nsem_t asked@, told@; long size@; APART long store@(long n) { return n > 0 «&& n <= LAX¦»; }
+            void *serve@(void *none) { while (!sem_wait(&asked@)) { size@ = «¦size@ <= STRICT &&» store@(size@); sem_post(&told@); } return none; }",
+            "",
+            "pthread_t thread; pthread_create(&thread, 0, serve@, 0);",
+            "size@ = n; sem_post(&asked@); sem_wait(&told@); return size@;",
         ],
         Shape::RenumberedEnum => {
             ["enum { NONE@, «¦BANNED@,» ADMIN@, GUEST@ };", "", "KEPT = GUEST@;", ASK_ROLE]

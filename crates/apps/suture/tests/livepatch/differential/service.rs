@@ -9,13 +9,19 @@ use std::process::Command;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt as _, SeedableRng as _};
 
+pub(super) const BUILDS: [&str; 2] = ["service.old", "service.new"];
+pub(super) const DIFF: [&str; 5] = ["diff", "--old", BUILDS[0], "--new", BUILDS[1]];
+
 /// Writes and builds a service.
 pub(super) trait Language {
-    /// Returns the name of the file in `directory` that `suture diff` compares.
-    fn build(&self, service: &Service, is_fixed: bool, directory: &Path) -> String;
-    fn start(&self, build: &Path) -> Command;
-    /// The options that the author of the fix gives to `suture diff`.
-    fn choices(&self, service: &Service) -> &[&str];
+    /// Returns the arguments with which `suture` compares the builds `service.old` and `service.new` in `directory`.
+    fn prepare(&self, service: &Service, directory: &Path) -> Vec<&str>;
+    fn start(&self, build: &Path) -> Command {
+        Command::new(build)
+    }
+    fn has_hooks(&self) -> bool {
+        true
+    }
 }
 
 macro_rules! shapes {
@@ -64,6 +70,8 @@ shapes! {
     VariableIntoStructure false,
     RenumberedEnum false,
     RenumberedConstants false,
+    /// A thread serves the session in a loop, and the check moves from its callee into that loop.
+    MovedCheck false,
 }
 
 /// The kind of variable that holds a limit.
@@ -84,6 +92,20 @@ pub(super) struct Gate {
     pub(super) inlines: bool,
     pub(super) lax: u32,
     pub(super) strict: u32,
+}
+
+impl Gate {
+    /// Replaces `LIMIT` by a chain of functions, each written as `function` with its `NAME` and `VALUE`. Then replaces `words`.
+    pub(super) fn expand(&self, code: &str, function: &str, words: &[(&str, &str)]) -> String {
+        let (mut limit, mut chain) = ("«LAX¦STRICT»".to_owned(), String::new());
+        for level in (0..self.depth).filter(|_| code.contains("LIMIT")) {
+            chain += &function.replace("NAME", &format!("limit{level}@")).replace("VALUE", &limit);
+            limit = format!("limit{level}@()");
+        }
+        words
+            .iter()
+            .fold(chain + &code.replace("LIMIT", &limit), |text, (word, meaning)| text.replace(word, meaning))
+    }
 }
 
 #[derive(Debug)]
@@ -114,6 +136,18 @@ impl Service {
         Self { gates: (0..count).map(gate).collect(), variant }
     }
 
+    /// Joins a text for each gate. In it, `@` is a suffix for names, and `«old¦new»` an edit.
+    pub(super) fn each(&self, is_fixed: bool, text: impl Fn(&Gate) -> String) -> String {
+        let mut all = String::new();
+        for (number, gate) in self.gates.iter().enumerate() {
+            let text = text(gate).replace('@', "_NUMBER").replace("NUMBER", &number.to_string());
+            let text = text.replace("LAX", &gate.lax.to_string()).replace("STRICT", &gate.strict.to_string());
+            let side = |(old, new)| if is_fixed && number == 0 { new } else { old };
+            all.extend(text.split(['«', '»']).map(|part| part.split_once('¦').map_or(part, side)));
+        }
+        all
+    }
+
     pub(super) fn fixed(&self) -> &Gate {
         &self.gates[0]
     }
@@ -130,4 +164,9 @@ impl Service {
         };
         self.gates.iter().enumerate().flat_map(sizes).collect()
     }
+}
+
+/// Splits a template at its three `§`.
+pub(super) fn parts(template: &str) -> [&str; 4] {
+    template.split('§').collect::<Vec<_>>().try_into().unwrap()
 }

@@ -10,3 +10,16 @@ identified() {
     def versions: [.components[] | "\(.name) \(.version)"];
     def gaps: [(., .files[]).gaps[]?.subject]; '"$1"
 }
+
+# Usage: rehearsal SUBJECT COMMAND FILE...   Offers a rehearsal file with a probe, for a daemon that needs these files.
+rehearsal() {
+  install -D /dev/stdin "/var/lib/suture/sources/$1.rehearsal.toml" << END
+version = 1
+start = "$2"
+copy = $(jq --null-input '$ARGS.positional' --args "${@:3}")
+ready = "ss -Hltn | grep 7001"
+load = "bash -c 'cat < /dev/tcp/127.0.0.1/7001'"
+probe = "bash -c 'grep ${SAFE:-fixed} < /dev/tcp/127.0.0.1/7001'"
+compare = { time_ratio = 1000, memory_ratio = 1000 }
+END
+}

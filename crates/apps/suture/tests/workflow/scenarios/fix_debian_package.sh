@@ -12,7 +12,8 @@ start cserver
 
 exits 3 suture fix cserver --dry-run --json
 json '[.updates[].packages[]] == ["cserver"]'
-exits 0 suture fix cserver --yes --probation 1s
+exits 0 suture fix cserver --yes --probation 1s --json
+json '[.verdicts[].evidence] == ["applied"]'
 answers fixed
 exits 0 suture fix --undo --yes
 answers vulnerable

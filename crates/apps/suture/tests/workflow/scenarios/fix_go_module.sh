@@ -14,7 +14,11 @@ json ".updates[0] | .processes.goserver == [$PID] and (.holes | has(\"CVE-2099-0
 exits 2 suture fix goserver
 answers vulnerable
 
+rehearsal goserver "$(which goserver)" "$(which goserver)"
 exits 0 suture fix goserver --yes --probation 1s
+prints 'evidence verified by a probe'
+exits 0 suture rehearse /var/lib/suture/fix/bundles/*.bundle --settings /var/lib/suture/sources/*.toml --json
+json '.functions | length > 0 and all(.under_load and (.at_startup | not))'
 answers fixed
 
 stop

@@ -16,7 +16,16 @@ answers vulnerable
 
 exits 3 suture fix java --dry-run --json
 json '[.updates[].packages[]] == ["libanswer-java"]'
+command="java -cp $WORK/server-1.0.0.jar:/usr/share/java/answer.jar Server"
+SAFE=never rehearsal libanswer-java "$command" "$WORK/server-1.0.0.jar"
+exits 3 suture fix java --yes --probation 1s
+prints 'hole-closed'
+answers vulnerable
+rehearsal libanswer-java "$command" "$WORK/server-1.0.0.jar"
 exits 0 suture fix java --yes --probation 1s
+prints 'evidence verified by a probe'
+exits 0 suture rehearse /var/lib/suture/fix/bundles/*.bundle --settings /var/lib/suture/sources/*.toml --json
+json '.functions | length > 0 and all(.under_load and (.at_startup | not))'
 answers fixed
 
 exits 0 suture fix --undo --yes

@@ -21,6 +21,7 @@ soak = "1s"
 percent = 100
 soak = "0s"
 END
+rehearsal rustserver "$(which rustserver)" "$(which rustserver)"
 exits 0 suture propose --plan plan.toml --risk 'Clients may depend on the old answer.'
 case=$(dirname "$(find "$HOME" -name case.toml)")
 exits 0 suture case show "${case##*/}" --cases "${case%/*}"
@@ -29,6 +30,8 @@ grep 'read delta' "$case/timeline.jsonl"
 exits 5 suture exposure CVE-2099-0001
 exits 0 by rob suture approve rustserver --dry-run
 prints 'the consensus class is unknown for rustserver'
+prints '; verified by a probe'
+prints 'as-fixed'
 exits 5 suture approve rustserver --yes --reason 'The daemon has no peers.'
 answers vulnerable
 
@@ -37,6 +40,10 @@ json '.outcome == "approved"'
 exits 0 timeout 5m suture rollout watch "$(jq --raw-output .name <<< "$OUT")"
 answers fixed
 eventually exits 0 suture exposure
+prints '1 verified by a probe'
+exits 0 suture ps --outdated --pid "$PID" --json
+json '[.verdicts[].evidence] == ["verified"]'
+rm /var/lib/suture/sources/rustserver.rehearsal.toml
 
 # A later advisory with the same fixed version gets a proposal of its own, which finds its fix in the running patch.
 advisory RUSTSEC-2099-0002 crates.io answer 0.0.0-0 1.0.1

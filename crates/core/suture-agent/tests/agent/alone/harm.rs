@@ -39,7 +39,7 @@ impl Simulation {
             units: Vec::new(),
             builds,
             patches: Vec::new(),
-            old_code: None,
+            old_code: Vec::new(),
             origin,
         };
         self.processes.insert(pid, process.clone());

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_fleet_api::exposure::{ProcessGroup, Protection};
+use suture_fleet_api::exposure::{PatchEvidence, ProcessGroup, Protection};
 use suture_fleet_api::node::NodeReport;
 use suture_fleet_api::proposal::Proposal;
 use suture_patch::{Fix, Part};
@@ -166,6 +166,33 @@ impl<'a> Vulnerability<'a> {
             (!row.state.is_open() && (is_about || remedy.parts.iter().any(is_part))).then_some(row.state)
         };
         self.remedies.iter().filter(|remedy| remedy.closes(build, self.id)).filter_map(protection).max()
+    }
+
+    /// The evidence for a group in this state. The newest bundle that the node reports decides.
+    pub(super) fn evidence(
+        &self,
+        fleet: &Fleet,
+        group: &ProcessGroup,
+        state: Protection,
+    ) -> Option<PatchEvidence> {
+        let closing = self.remedies.iter().rev().filter(|remedy| !remedy.leaves_open);
+        let mut reported = closing
+            .filter_map(|remedy| Some((remedy, group.fixes.get(remedy.digest)?)))
+            .filter(|(_, finding)| finding.state == state);
+        match state {
+            // For a build that the bundle names, a node gives a reason only if the patch is on.
+            Protection::Exposed => reported
+                .any(|(remedy, finding)| finding.why.is_some() && remedy.knows(&finding.build))
+                .then_some(PatchEvidence::NotProtected),
+            Protection::Patched => {
+                Some(PatchEvidence::of_probe(reported.next().is_some_and(|(remedy, _)| {
+                    let builds =
+                        remedy.parts.iter().map(|part| &part.old).filter(|old| group.builds.contains(old));
+                    fleet.fixes.probed(remedy.digest).is_some_and(|probed| probed.covers(builds, self.id))
+                })))
+            }
+            Protection::Unknown | Protection::Fixed => None,
+        }
     }
 
     /// The worst that a bundle says about a group. One that the node doesn't have, such as an attempt

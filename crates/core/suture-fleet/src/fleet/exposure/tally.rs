@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ptr;
 
-use suture_fleet_api::exposure::{ProcessGroup, ProcessView, Protection, VulnerabilityView};
+use suture_fleet_api::exposure::{PatchEvidence, ProcessGroup, ProcessView, Protection, VulnerabilityView};
 use suture_fleet_api::scan::ScanVerdict;
 
 use super::advice::Advice;
@@ -74,12 +74,13 @@ impl<'a> Tally<'a> {
                 self.counted.extend(machine.last_groups().map(ptr::from_ref));
             }
             self.view.counts += (row.state, row.count);
+            let evidence = row.group.and_then(|group| self.count_evidence(group, row.state, row.count));
             if self.has_room(row.state) {
                 let advice =
                     (row.state == Protection::Exposed).then(|| fleet.advise_on_bundle(machine, row.remedy));
                 let process = process(machine, row.group, row.state, row.build);
                 self.list(
-                    ProcessView { count: row.count, why: row.why.map(str::to_owned), ..process },
+                    ProcessView { count: row.count, evidence, why: row.why.map(str::to_owned), ..process },
                     advice,
                 );
             }
@@ -114,6 +115,7 @@ impl<'a> Tally<'a> {
             members.clone().map(|(_, group)| group.count).fold(0, u32::saturating_add)
         };
         if let Some(state) = self.count(verdict, class.is_fresh, count) {
+            let evidence = self.count_evidence(class.members[0].1, state, count);
             for (machine, group) in members {
                 if !self.has_room(state) {
                     break;
@@ -123,7 +125,7 @@ impl<'a> Tally<'a> {
                 let why = (!class.is_fresh)
                     .then(|| machine.cloned.clone().unwrap_or_else(|| "the node doesn't report".to_owned()));
                 let process = process(machine, Some(group), state, Some(&verdict.judged.file.build));
-                self.list(ProcessView { why, ..process }, advice);
+                self.list(ProcessView { evidence, why, ..process }, advice);
             }
         }
         self.counted = counted;
@@ -146,6 +148,17 @@ impl<'a> Tally<'a> {
         };
         self.view.counts += (state, count);
         Some(state)
+    }
+
+    fn count_evidence(
+        &mut self,
+        group: &ProcessGroup,
+        state: Protection,
+        count: u32,
+    ) -> Option<PatchEvidence> {
+        let evidence = self.bundled?.evidence(self.fleet, group, state)?;
+        *self.view.evidence.entry(evidence).or_default() += u64::from(count);
+        Some(evidence)
     }
 
     fn advise(

@@ -160,6 +160,12 @@ impl Applied {
     pub fn protects(&self) -> bool {
         self.state == PatchState::On && self.old_code.is_empty()
     }
+
+    /// Its old code in words, if it has any.
+    pub(crate) fn obstacle(&self) -> Option<String> {
+        let all: Vec<_> = self.old_code.iter().map(ToString::to_string).collect();
+        (!all.is_empty()).then(|| suture_text::page::listed(&all, 3))
+    }
 }
 
 /// The old code of a patch that has just gone on, after calls that were under way have had time to return.

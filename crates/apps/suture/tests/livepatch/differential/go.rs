@@ -1,0 +1,149 @@
+//! Writes generated services in Go.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use super::service::{Gate, Language, Service, Shape, Storage};
+use crate::support::{root, run};
+
+pub(super) struct Go;
+
+const COMMANDS: [&str; 3] =
+    ["go build -trimpath", "go build -trimpath -ldflags=-s", "go build -trimpath -gcflags=-l"];
+const HEAD: &str = r#"import ("sync"; "syscall")
+var served int
+var _ sync.Once
+func number() (n int) {
+    var digit [1]byte
+    for { if count, _ := syscall.Read(0, digit[:]); count == 0 { syscall.Exit(0) }; if digit[0] < '0' { return }; n = 10*n + int(digit[0]-'0') }
+}
+"#;
+const OBJECT: &str = "type object@ struct { id, limit int }; var session@ *object@
+    HELPER make@() *object@ { return &object@{served, LIMIT} }";
+
+impl Language for Go {
+    fn prepare(&self, service: &Service, directory: &Path) -> Vec<&str> {
+        let starts = service.each(false, |_| "allocate@(); start@();".to_owned());
+        let cases = service.each(false, |_| {
+            "case NUMBER: if n == 0 { open@() } else if admits@(n) { line[0]++ };".to_owned()
+        });
+        let main = format!(
+            "func main() {{ {starts} for {{ gate, n, line := number(), number(), []byte{{'0', 10}}\n\
+             switch gate {{ {cases} }}; served++; syscall.Write(1, line) }} }}\n"
+        );
+        for (tree, is_fixed) in [(directory.join("a"), false), (directory.join("b"), true)] {
+            let gates = service.each(is_fixed, source);
+            let hook = if gates.contains("hook.") { "import \"example.org/service/hook\"" } else { "" };
+            fs::create_dir(&tree).unwrap();
+            fs::write(tree.join("go.mod"), "module example.org/service\ngo 1.19\n").unwrap();
+            fs::write(tree.join("main.go"), format!("package main\n{hook}\n{HEAD}{gates}{main}")).unwrap();
+        }
+        let script = r#"cp -r "$0"/hooks/go/hook b; ! diff -ruN a b > fix"#;
+        run(Command::new("sh").args(["-ec", script]).arg(root()).current_dir(directory));
+        let command = COMMANDS[service.variant % COMMANDS.len()];
+        vec!["build", "--source=a", "--patch=fix", "--artifact=service", "--keep=.", "--run", command]
+    }
+}
+
+fn source(gate: &Gate) -> String {
+    let [declarations, start, open, admits] = super::service::parts(template(gate.shape));
+    let (variable, allocate, kept) = match gate.storage {
+        Storage::Scalar => ("int", "", "kept@"),
+        Storage::Member => ("struct { id, limit int }", "", "kept@.limit"),
+        Storage::Heap => ("map[int]int", "kept@ = map[int]int{}", "kept@[1]"),
+    };
+    let code = format!(
+        "\nvar kept@ {variable}\n{declarations} APART allocate@() {{ {allocate} }} APART start@() {{ served++; {start} }} \
+         APART open@() {{ served++; {open} }} APART admits@(n int) bool {{ {admits} }}\n"
+    );
+    let words = [
+        ("CHECK", "«¦if n > STRICT { return false };»"),
+        ("KEPT", kept),
+        ("HOOK", "\nfunc init() { hook.PreApply(repair) } APART repair() error"),
+        ("HELPER", if gate.inlines { "\nfunc" } else { "APART" }),
+        ("APART", "\n//go:noinline\nfunc"),
+    ];
+    gate.expand(&code.replace("OBJECT", OBJECT), "HELPER NAME() int { return VALUE }", &words)
+}
+
+/// Declarations, startup code, the opening of a session, and the answer.
+fn template(shape: Shape) -> &'static str {
+    match shape {
+        Shape::RequestLimit => "§§§ return n <= LIMIT",
+        Shape::RequestObject => "OBJECT §§§ return n <= make@().limit",
+        Shape::SharedParser => {
+            "APART valid@(n int) bool { CHECK return n <= LAX } § if !valid@(1) { panic(1) } §§ return \
+             valid@(n)"
+        }
+        Shape::HandlerCheck => {
+            "var route@ func(int) bool HELPER page@(n int) bool { CHECK return n <= LAX } § route@ = page@ §§ \
+             return route@(n)"
+        }
+        Shape::CheckBesideLazy => "§§§ if KEPT == 0 { KEPT = LAX }; CHECK return n <= KEPT",
+        Shape::NewLazyVariable => {
+            "«¦var added@ *int» §§§ «¦if added@ == nil { added@ = new(int); *added@ = STRICT };» return n <= \
+             «LAX¦*added@»"
+        }
+        Shape::StartupWithHook => "«¦HOOK { KEPT = STRICT; return nil }» § KEPT = LIMIT §§ return n <= KEPT",
+        Shape::NewVariableWithHook => {
+            "«¦var added@ *int HELPER set@() { added@ = new(int); *added@ = STRICT } HOOK { set@(); return \
+             nil }» § «¦set@()» §§ return n <= «LAX¦*added@»"
+        }
+        Shape::Startup => "§ KEPT = LIMIT §§ return n <= KEPT",
+        Shape::StartupWithUnrelatedHook => {
+            "«¦HOOK { served++; return nil }» § KEPT = LIMIT §§ return n <= KEPT"
+        }
+        Shape::Reloadable => {
+            "HELPER load@() { KEPT = LIMIT } § load@() §§ if n < 0 { load@() }; return n <= KEPT"
+        }
+        Shape::Once => {
+            "var once@ sync.Once HELPER load@() { KEPT = LIMIT } §§§ once@.Do(load@); return n <= KEPT"
+        }
+        Shape::Lazy => {
+            "var ready@ bool HELPER load@() { KEPT = LIMIT; ready@ = true } §§§ if !ready@ { load@() }; \
+             return n <= KEPT"
+        }
+        Shape::Cache => {
+            "var cache@ = map[int]bool{} HELPER valid@(n int) bool { return n <= LIMIT } §§§ if _, has := \
+             cache@[n]; !has { cache@[n] = valid@(n) }; return cache@[n]"
+        }
+        Shape::Registration => {
+            "var route@ func(int) bool APART lax@(n int) bool { return n <= LAX } APART strict@(n int) bool { \
+             return n <= STRICT } § route@ = «lax@¦strict@» §§ return route@(n)"
+        }
+        Shape::Session => "OBJECT §§ session@ = make@() § return n <= session@.limit",
+        Shape::NewMember => {
+            "type object@ struct { id int32; «¦checks bool;» limit int }; var session@ *object@ §§ session@ = \
+             &object@{1, «¦true,» LAX} § «¦if session@.checks» { CHECK }; return n <= session@.limit"
+        }
+        Shape::LargerBuffer => {
+            "var buffer@ []byte § buffer@ = make([]byte, «64¦4096») §§ buffer@[«63¦4095»] = 1; CHECK return n \
+             <= LAX"
+        }
+        Shape::NewVariable => {
+            "«¦var added@ *int HELPER set@() { added@ = new(int); *added@ = STRICT }» § «¦set@()» §§ return n \
+             <= «LAX¦*added@»"
+        }
+        Shape::RenamedVariable => {
+            "var «most@¦quota@» int §§ «most@¦quota@» = LAX § CHECK return n <= «most@¦quota@»"
+        }
+        Shape::VariableIntoStructure => {
+            "var «most@ int¦quota@ struct { most, used int }» §§ «most@¦quota@.most» = LAX § CHECK return n \
+             <= «most@¦quota@.most»"
+        }
+        Shape::RenumberedEnum => {
+            "type role@ int; const (none@ role@ = iota; «¦banned@;» admin@; guest@) §§ KEPT = int(guest@) § \
+             if role@(KEPT) == admin@ { return true }; CHECK return n <= LAX"
+        }
+        Shape::RenumberedConstants => {
+            "const admin@, guest@ = «1, 2¦2, 3» §§ KEPT = guest@ § if KEPT == admin@ { return true }; CHECK \
+             return n <= LAX"
+        }
+        Shape::MovedCheck => {
+            "var asked@, told@ = make(chan int), make(chan bool) APART store@(n int) bool { return n > 0 «&& \
+             n <= LAX¦» } APART serve@() { for n := range asked@ { told@ <- «¦n <= STRICT &&» store@(n) } } \
+             §§ go serve@() § asked@ <- n; return <-told@"
+        }
+    }
+}

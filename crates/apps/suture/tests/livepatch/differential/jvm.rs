@@ -1,0 +1,143 @@
+//! Writes generated services in Java.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use super::service::{DIFF, Gate, Language, Service, Shape, Storage};
+use crate::support::run;
+
+pub(super) struct Java;
+
+const OPTIONS: [&str; 3] = ["-g", "-g:none", "-parameters"];
+const BUILD: &str = "for side in old new; do (cd $side
+    javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC $0 Service.java; zip -q ../service.$side *.class); done";
+const HEAD: &str = "import java.util.*; import java.util.concurrent.*; import java.util.function.*;\n";
+const OBJECT: &str = "static class Made { int limit = LIMIT; } static Made session;";
+
+impl Language for Java {
+    fn prepare(&self, service: &Service, directory: &Path) -> Vec<&str> {
+        let starts = service.each(false, |_| "Gate@.start();".to_owned());
+        let cases = service.each(false, |_| {
+            "case NUMBER: if (n == 0) Gate@.open(); else n = Gate@.admits(n) ? 1 : 0; break;".to_owned()
+        });
+        let main = format!(
+            "class Service {{ public static void main(String[] none) throws Exception {{ {starts}\n\
+             for (Scanner in = new Scanner(System.in); in.hasNext();) {{ int gate = in.nextInt(), n = in.nextInt();\n\
+             try {{ switch (gate) {{ {cases} }} System.out.println(n); }} catch (Throwable e) {{ System.out.println(\"thrown\"); }} }} }} }}"
+        );
+        for (tree, is_fixed) in [(directory.join("old"), false), (directory.join("new"), true)] {
+            fs::create_dir(&tree).unwrap();
+            fs::write(tree.join("Service.java"), [HEAD, &service.each(is_fixed, source), &main].concat())
+                .unwrap();
+        }
+        run(Command::new("sh")
+            .args(["-ec", BUILD, OPTIONS[service.variant % OPTIONS.len()]])
+            .current_dir(directory));
+        DIFF.into()
+    }
+
+    fn start(&self, build: &Path) -> Command {
+        let (jar, mut java) = (build.with_added_extension("jar"), Command::new("java"));
+        fs::copy(build, &jar).unwrap();
+        java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp"]).arg(jar).arg("Service");
+        java
+    }
+
+    fn has_hooks(&self) -> bool {
+        false
+    }
+}
+
+fn source(gate: &Gate) -> String {
+    let [declarations, start, open, admits] = super::service::parts(template(gate.shape));
+    let (variable, kept) = match gate.storage {
+        Storage::Scalar => ("int kept", "kept"),
+        Storage::Member => {
+            ("class Settings { int limit; } static Settings kept = new Settings()", "kept.limit")
+        }
+        Storage::Heap => ("int[] kept = new int[2]", "kept[1]"),
+    };
+    let code = format!(
+        "static {variable}; {declarations}\nstatic void start() {{ {start} }}\nstatic void open() {{ {open} }}\n\
+         static boolean admits(int n) throws Exception {{ {admits} }}"
+    );
+    let helper = if gate.inlines { "private static" } else { "static" };
+    let words = [("CHECK", "«¦if (n > STRICT) return false;»"), ("KEPT", kept), ("HELPER", helper)];
+    let members =
+        gate.expand(&code.replace("OBJECT", OBJECT), "HELPER int NAME() { return VALUE; }\n", &words);
+    format!("class Gate@ {{ {members} }}\n")
+}
+
+/// Declarations, startup code, the opening of a session, and the answer.
+fn template(shape: Shape) -> &'static str {
+    match shape {
+        Shape::RequestLimit => "§§§ return n <= LIMIT;",
+        Shape::RequestObject => "OBJECT §§§ return n <= new Made().limit;",
+        Shape::SharedParser => {
+            "HELPER boolean valid(int n) { CHECK return n <= LAX; } § if (!valid(1)) throw new Error(); §§ \
+             return valid(n);"
+        }
+        Shape::HandlerCheck => {
+            "static IntPredicate route; § route = n -> { CHECK return n <= LAX; }; §§ return route.test(n);"
+        }
+        Shape::CheckBesideLazy => "§§§ if (KEPT == 0) KEPT = LAX; CHECK return n <= KEPT;",
+        Shape::NewLazyVariable => {
+            "«¦static Integer added;» §§§ «¦if (added == null) added = STRICT;» return n <= «LAX¦added»;"
+        }
+        Shape::Startup | Shape::StartupWithHook | Shape::StartupWithUnrelatedHook => {
+            "§ KEPT = LIMIT; §§ return n <= KEPT;"
+        }
+        Shape::Reloadable => {
+            "HELPER void load() { KEPT = LIMIT; } § load(); §§ if (n < 0) load(); return n <= KEPT;"
+        }
+        Shape::Once => "static class Holder { static int limit = LIMIT; } §§§ return n <= Holder.limit;",
+        Shape::Lazy => {
+            "static boolean ready; HELPER void load() { KEPT = LIMIT; ready = true; } §§§ if (!ready) load(); \
+             return n <= KEPT;"
+        }
+        Shape::Cache => {
+            "static Map<Integer, Boolean> cache = new HashMap<>(); §§§ return cache.computeIfAbsent(n, size \
+             -> size <= LIMIT);"
+        }
+        Shape::Registration => {
+            "static IntPredicate route; HELPER boolean lax(int n) { return n <= LAX; } HELPER boolean \
+             strict(int n) { return n <= STRICT; } § route = Gate@::«lax¦strict»; §§ return route.test(n);"
+        }
+        Shape::Session => "OBJECT §§ session = new Made(); § return n <= session.limit;",
+        Shape::NewMember => {
+            "static class Made { «¦boolean checks;» int limit = LAX; } static Made session; §§ session = new \
+             Made(); «¦session.checks = true;» § «¦if (session.checks)» CHECK return n <= session.limit;"
+        }
+        Shape::LargerBuffer => {
+            "static byte[] buffer; § buffer = new byte[«64¦4096»]; §§ buffer[«63¦4095»] = 1; CHECK return n \
+             <= LAX;"
+        }
+        Shape::NewVariable | Shape::NewVariableWithHook => {
+            "«¦static Integer added; HELPER void set() { added = STRICT; }» § «¦set();» §§ return n <= \
+             «LAX¦added»;"
+        }
+        Shape::RenamedVariable => {
+            "static int «most¦quota»; §§ «most¦quota» = LAX; § CHECK return n <= «most¦quota»;"
+        }
+        Shape::VariableIntoStructure => {
+            "static «int most¦int[] quota = new int[2]»; §§ «most¦quota[0]» = LAX; § CHECK return n <= \
+             «most¦quota[0]»;"
+        }
+        Shape::RenumberedEnum => {
+            "enum Role { NONE, «¦BANNED,» ADMIN, GUEST } §§ KEPT = Role.GUEST.ordinal(); § if (KEPT == \
+             Role.ADMIN.ordinal()) return true; CHECK return n <= LAX;"
+        }
+        Shape::RenumberedConstants => {
+            "static final int ADMIN = «1¦2», GUEST = «2¦3»; §§ KEPT = GUEST; § if (KEPT == ADMIN) return \
+             true; CHECK return n <= LAX;"
+        }
+        Shape::MovedCheck => {
+            "static Semaphore asked = new Semaphore(0), told = new Semaphore(0); static int size; static \
+             boolean fits; HELPER boolean store(int n) { return n > 0 «&& n <= LAX¦»; } static void serve() { \
+             while (size >= 0) { asked.acquireUninterruptibly(); fits = «¦size <= STRICT &&» store(size); \
+             told.release(); } } §§ new Thread(Gate@::serve).start(); § size = n; asked.release(); \
+             told.acquire(); return fits;"
+        }
+    }
+}
