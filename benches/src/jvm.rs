@@ -157,7 +157,8 @@ impl<'a> Trial<'a> {
         let file = |symbol| delta.content(symbol).unwrap_or_default().to_vec();
         Ok(delta
             .meta
-            .jvm
+            .kind
+            .classes()
             .iter()
             .flat_map(|own| &own.hosts)
             .map(|host| (host.name.replace('/', "."), [host.old, host.new].map(file)))

@@ -125,7 +125,8 @@ impl Feeds {
         fetched: Timestamp,
     ) -> Result<(), String> {
         let content = suture_text::unmarked(content);
-        let text = String::from_utf8_lossy(&content);
+        // The strict conversion is several times faster.
+        let text = str::from_utf8(&content).map_or_else(|_| String::from_utf8_lossy(&content), Into::into);
         let header = Header::read(text.as_bytes())?;
         // OSV's archives have records that only name commits. Somebody who adds a file expects it to count.
         if form == Form::Files && header.matches_nothing() {

@@ -3,6 +3,8 @@
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+use std::thread;
 
 use rawzip::{CompressionMethod, ZipArchive};
 use suture_advisory::incoming::BYTES_MAX;
@@ -11,6 +13,10 @@ use walkdir::{DirEntry, WalkDir};
 /// What databases publish beside their advisories.
 const NOTES: [&str; 7] = [".md", ".txt", ".csv", ".html", "license", "readme", "notice"];
 const INDEXES: [&str; 3] = ["index/db.json", "index/modules.json", "index/vulns.json"];
+const BATCH_BYTES: usize = 64 << 10;
+
+/// Files with their names.
+type Batch = Vec<(String, Vec<u8>)>;
 
 fn is_aside(path: &str) -> bool {
     let path = path.to_ascii_lowercase();
@@ -35,10 +41,22 @@ pub(super) fn files(top: &Path) -> impl Iterator<Item = Result<PathBuf, (PathBuf
 
 /// Calls `take` with the name and the content of each advisory in an archive, one at a time.
 pub(super) fn unzip(file: File, take: &mut dyn FnMut(&str, &[u8])) -> Result<(), String> {
+    // Unpacking takes as long as parsing, so it gets a thread.
+    let (sender, batches) = mpsc::sync_channel::<Batch>(0);
+    thread::scope(|scope| {
+        let unpacking = thread::Builder::new().spawn_scoped(scope, move || unpack(file, &|batch| _ = sender.send(batch)));
+        batches.into_iter().flatten().for_each(|(name, content)| take(&name, &content));
+        unpacking.map_err(|error| error.to_string())?.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+fn unpack(file: File, send: &dyn Fn(Batch)) -> Result<(), String> {
+    let (mut batch, mut batch_bytes) = (Batch::new(), 0);
     let damaged = |why: &dyn std::fmt::Display| format!("the archive is damaged: {why}");
     let (mut buffer, mut content) = (vec![0; rawzip::RECOMMENDED_BUFFER_SIZE], Vec::new());
     let archive = ZipArchive::from_file(file, &mut buffer).map_err(|error| damaged(&error))?;
     let (mut directory, mut count) = (archive.entries(&mut buffer), 0);
+    let mut decoder = flate2::read::DeflateDecoder::<Box<dyn Read>>::new(Box::new(std::io::empty()));
     while let Some(record) = directory.next_entry().map_err(|error| damaged(&error))? {
         count += 1;
         let name = String::from_utf8_lossy(record.file_path().as_ref()).into_owned();
@@ -46,10 +64,11 @@ pub(super) fn unzip(file: File, take: &mut dyn FnMut(&str, &[u8])) -> Result<(),
             continue;
         }
         let entry = archive.get_entry(record.wayfinder()).map_err(|error| damaged(&error))?;
-        let unpacked: Box<dyn Read> = if record.compression_method() == CompressionMethod::STORE {
-            Box::new(entry.reader())
+        let unpacked: &mut dyn Read = if record.compression_method() == CompressionMethod::STORE {
+            &mut entry.reader()
         } else {
-            Box::new(flate2::read::DeflateDecoder::new(entry.reader()))
+            decoder.reset(Box::new(entry.reader()));
+            &mut decoder
         };
         content.clear();
         unpacked.take(BYTES_MAX).read_to_end(&mut content).map_err(|error| damaged(&error))?;
@@ -60,8 +79,14 @@ pub(super) fn unzip(file: File, take: &mut dyn FnMut(&str, &[u8])) -> Result<(),
         }
         // No checksum covers a name, so the content has the last word.
         if !is_aside(&name) || suture_advisory::incoming::Header::read(&content).is_ok() {
-            take(&name, &content);
+            batch_bytes += name.len() + content.len() + 1;
+            batch.push((name, content.clone()));
+        }
+        if batch_bytes > BATCH_BYTES {
+            batch_bytes = 0;
+            send(std::mem::take(&mut batch));
         }
     }
+    send(batch);
     if count == 0 || count < archive.entries_hint() { Err(damaged(&"entries are missing")) } else { Ok(()) }
 }
