@@ -6,10 +6,18 @@ import org.eclipse.jetty.http.HttpParser;
 import org.eclipse.jetty.http.HttpURI;
 
 final class Jetty extends Trial {
+    private final HttpURI uri = new HttpURI("http://a/");
+
     @Override
     String answer(String advisory) {
         boolean isAboutLength = advisory.equals("CVE-2023-40167");
-        return outcomes(() -> parse("1"), () -> new HttpURI("http://a/b").getHost(), () -> isAboutLength ? parse("+1") : new HttpURI("http://a;/b").getHost());
+        return outcomes(() -> parse("1"), () -> withPath("/b"), () -> isAboutLength ? parse("+1") : withPath("@b"));
+    }
+
+    /** A path without a slash runs into the host. */
+    private String withPath(String path) {
+        uri.setPath(path);
+        return uri.toString();
     }
 
     /** The events of a request with this length. */

@@ -1,6 +1,14 @@
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.spi.ToolProvider;
 
 /** Usage: Trial PROBE CLASS… It initialises the classes, and gives each line of its input to the probe. */
 public abstract class Trial {
@@ -28,6 +36,24 @@ public abstract class Trial {
             System.out.println("answer: " + (probe == null ? "" : probe.answer(line).replaceAll("\\s+", " ")));
         }
         System.exit(0);
+    }
+
+    /** Objects that an input uses up, made now to be older than the patch: two for each of the four answers. */
+    static <T> Iterator<T> stock(Callable<T> maker) throws Exception {
+        List<T> all = new ArrayList<>();
+        while (all.size() < 8) {
+            all.add(maker.call());
+        }
+        return all.iterator();
+    }
+
+    /** Puts a type on the class path, in place of one that the library needs and Maven doesn't bring with it. */
+    static void standIn(String space, String declaration) throws IOException {
+        Path source = Files.createDirectories(Path.of("stand-ins")).resolve(declaration.split(" ")[1] + ".java");
+        Files.writeString(source, "package " + space + "; public " + declaration);
+        if (ToolProvider.findFirst("javac").orElseThrow().run(System.err, System.err, "-cp", ".", "-d", ".", source.toString()) != 0) {
+            throw new IOException(source + " doesn't compile");
+        }
     }
 
     /** The result of each, or the class of what it throws. */
