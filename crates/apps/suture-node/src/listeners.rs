@@ -66,6 +66,11 @@ impl Listeners {
     }
 }
 
+/// Whether a process is a copy in a rehearsal, which only that rehearsal may patch.
+pub(crate) fn is_rehearsed(pid: i32) -> bool {
+    is_sandboxed(pid) && fs::metadata(format!("{}/root/run/rehearsal/suture", directory(pid))).is_ok()
+}
+
 /// Whether `suture` has started a process in a network of its own, as it does for a rehearsal or a build.
 pub(crate) fn is_sandboxed(pid: i32) -> bool {
     const DEPTH_MAX: usize = 64;

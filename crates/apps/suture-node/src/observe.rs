@@ -81,6 +81,9 @@ impl Observer {
     pub(crate) fn look(&mut self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> Look {
         self.known.insert(pid, exec_stamp(pid));
         self.inaccessible.remove(&pid);
+        if crate::listeners::is_rehearsed(pid) {
+            return Look::Unseen;
+        }
         let target = match engine().examine(pid) {
             Ok(target) => target,
             Err(why) if why.is_gone() => {

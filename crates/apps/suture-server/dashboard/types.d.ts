@@ -149,6 +149,8 @@ export type NodeView = Node & {
 
 export type Observed = "on" | "dark" | "off" | "removed" | "partial";
 
+export type PatchEvidence = "not-protected" | "applied" | "verified";
+
 export type Point = {
   at: string;
   bound?: number | null;
@@ -170,6 +172,7 @@ export type Position = {
 export type ProcessView = {
   build?: string | null;
   count: number;
+  evidence?: PatchEvidence | null;
   name?: string | null;
   node: string;
   pids: Array<number>;
@@ -306,6 +309,7 @@ export type VulnerabilityView = Counts & {
   accepted?: Record<string, number>;
   aliases?: Array<string>;
   bundles: Array<string>;
+  evidence?: Record<string, number>;
   id: string;
   next?: Array<string>;
   not_affected?: Record<string, number>;

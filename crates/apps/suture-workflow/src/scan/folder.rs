@@ -44,9 +44,13 @@ pub(super) fn unzip(file: File, take: &mut dyn FnMut(&str, &[u8])) -> Result<(),
     // Unpacking takes as long as parsing, so it gets a thread.
     let (sender, batches) = mpsc::sync_channel::<Batch>(0);
     thread::scope(|scope| {
-        let unpacking = thread::Builder::new().spawn_scoped(scope, move || unpack(file, &|batch| _ = sender.send(batch)));
+        let unpacking =
+            thread::Builder::new().spawn_scoped(scope, move || unpack(file, &|batch| _ = sender.send(batch)));
         batches.into_iter().flatten().for_each(|(name, content)| take(&name, &content));
-        unpacking.map_err(|error| error.to_string())?.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        unpacking
+            .map_err(|error| error.to_string())?
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }
 

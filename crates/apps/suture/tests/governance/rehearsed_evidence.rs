@@ -67,7 +67,7 @@ fn a_probe_verifies_what_it_names_and_a_policy_can_require_that() {
         let answer = rehearse(&here, 0, &format!("{PROBE}verifies = [{verifies}]"));
         assert_eq!(answer["verified"].as_object().unwrap().values().collect::<Vec<_>>(), [&ids]);
         assert_eq!(answer["evidence"], evidence);
-        assert_eq!(answer["warnings"] == json!([]), evidence == "verified", "{answer}");
+        assert_eq!(answer["warnings"].to_string().contains("`verifies`"), evidence != "verified", "{answer}");
         assert_eq!(
             answer["functions"],
             json!([{"function": "fits", "at_startup": false, "under_load": true}])

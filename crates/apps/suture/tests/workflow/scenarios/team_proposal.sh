@@ -40,6 +40,7 @@ json '.outcome == "approved"'
 exits 0 timeout 5m suture rollout watch "$(jq --raw-output .name <<< "$OUT")"
 answers fixed
 eventually exits 0 suture exposure
+exits 0 suture exposure
 prints '1 verified by a probe'
 exits 0 suture ps --outdated --pid "$PID" --json
 json '[.verdicts[].evidence] == ["verified"]'
