@@ -191,7 +191,7 @@ pub struct GoRuntime {
     pub unreachable_method: u64,
     /// `gcphase`.
     pub collecting: u64,
-    /// `mainStarted`.
+    /// `memstats.enablegc`, which is set once the scavenger can start a hook. Earlier releases wrote `mainStarted`.
     pub started: u64,
     /// `allgs`.
     pub goroutines: u64,

@@ -113,7 +113,7 @@ pub(super) fn of(old: &Program<'_, '_>, is_preemptible: bool) -> Result<GoRuntim
         itab_lock: old.variable("runtime.itabLock")?,
         unreachable_method: old.variable("runtime.unreachableMethod")?,
         collecting: old.variable("runtime.gcphase")?,
-        started: old.variable("runtime.mainStarted")?,
+        started: old.variable("runtime.memstats")?.wrapping_add(old.facts.offset("mstats", "enablegc")?),
         goroutines: old.variable("runtime.allgs")?,
         threads: old.variable("runtime.allm")?,
         spans: old.variable("runtime.mheap_")? + at("mheap", "allspans")?,
