@@ -45,6 +45,16 @@ impl Agent {
             })
     }
 
+    /// Whether a process still runs an older patch for the same vulnerabilities, which this bundle is to replace.
+    pub(crate) fn awaits_replacement(&self, bundle: &Bundle, process: &Process) -> bool {
+        bundle.state_in(process) != PatchState::On
+            && self.catalog.iter().any(|other| {
+                other.state_in(process) == PatchState::On
+                    && self.is_newer(bundle, other)
+                    && self.takes_place_of(bundle, other, process)
+            })
+    }
+
     /// Whether a person has let later patches take the place of this one.
     fn yields(&self, bundle: &Bundle) -> bool {
         self.direction(bundle).map_or(!self.in_fleet() && bundle.is_gone(), |direction| direction.yields)

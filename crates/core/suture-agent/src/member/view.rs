@@ -89,9 +89,12 @@ impl<'a> View<'a> {
         let is_dark = self.assigned.desired == Some(Desired::Dark)
             && self.processes() > 0
             && self.concerned().all(|(bundle, known)| bundle.state_in(&known.process) == PatchState::Off);
+        // The gates must judge the code of this patch, and not that of the one before.
+        let is_pending =
+            self.concerned().any(|(bundle, known)| self.agent.awaits_replacement(bundle, &known.process));
         match self.runs() {
             false if is_dark => Observed::Dark,
-            runs if (runs || is_wanted) && self.unprotected().next().is_none() => Observed::On,
+            runs if (runs || is_wanted) && !is_pending && self.unprotected().next().is_none() => Observed::On,
             true => Observed::Partial,
             false if self.is_applied() => Observed::Off,
             false => Observed::Removed,
