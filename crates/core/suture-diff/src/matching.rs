@@ -11,7 +11,7 @@
 mod align;
 mod by_content;
 mod by_declaration;
-mod callsite_statics;
+pub(crate) mod callsite_statics;
 mod closures;
 mod moved_variables;
 mod thread_local;

@@ -135,6 +135,7 @@ fn new_variables<'d>(
             && !is_live(*id)
             && !prepared.contains(id)
             && !is_generated(entity.name)
+            && !crate::matching::callsite_statics::is_one(same.new, *id)
             && decision(options, entity).is_none()
             && !of_base().any(|object| object.symbol == entity.name)
     });

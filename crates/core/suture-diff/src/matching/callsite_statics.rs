@@ -101,6 +101,11 @@ fn part(
     }
 }
 
+/// Whether a variable is such a static, and so may start from its initial value.
+pub(crate) fn is_one(side: &Side<'_, '_>, variable: EntityId) -> bool {
+    names::is_rust(side.entity(variable).name) && !constants(side, variable).is_empty()
+}
+
 fn groups<'s>(side: &'s Side<'_, '_>) -> Groups<'s> {
     let mut groups = Groups::new();
     for (id, entity) in (0..).zip(&side.entities) {
