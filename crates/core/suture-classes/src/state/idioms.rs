@@ -1,5 +1,6 @@
 //! The naming conventions of Java, which stand in for the code of callers and callees outside the jar.
 
+use suture_classfile::access::STATIC;
 use suture_classfile::opcode::INVOKESTATIC;
 use suture_classfile::{Instruction, Member, Method};
 
@@ -74,6 +75,11 @@ pub(super) fn is_routine(method: &Method) -> bool {
         &method.name,
         "run close stop shutdown destroy dispose release reset recycle clear flush next end finish finalize",
     )
+}
+
+/// Whether a method returns a number or a flag without any input.
+pub(super) fn provides_setting(method: &Method) -> bool {
+    method.access & STATIC != 0 && matches!(method.descriptor.as_str(), "()I" | "()J" | "()Z")
 }
 
 pub(super) fn is_factory(method: &Method) -> bool {

@@ -52,15 +52,28 @@ pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>)
     let (program, mut search) = (analysis.program, Search::default());
     let mut pending = changed_methods(program);
     let callers_max = CALLERS_MAX.max(pending.len());
-    for depth in 0..=CALLER_DEPTH {
-        let mut all: Vec<_> =
-            pending.iter().map(|&method| (method, search.visit(&analysis, method, depth))).collect();
+    // A method that only hands out a setting adds no distance, however many of them pass it on.
+    let mut near = BTreeSet::new();
+    for round in 0..=CALLER_DEPTH {
+        let were_near = std::mem::take(&mut near);
+        let depth_of = |method| if were_near.contains(&method) { 1 } else { round };
+        let mut all: Vec<_> = pending
+            .iter()
+            .map(|&method| (method, search.visit(&analysis, method, depth_of(method))))
+            .collect();
         let actions: Vec<_> =
             all.iter().filter_map(|(method, effects)| privileged_action(program, *method, effects)).collect();
         all.extend(actions);
         // The callers of methods that only check their input in another way, and those of the others.
         let mut next = [BTreeSet::new(), BTreeSet::new()];
         for (method, effects) in all {
+            let depth = depth_of(method);
+            if effects.changes_result
+                && depth <= 1
+                && program.method(Side::New, method).is_some_and(idioms::provides_setting)
+            {
+                near.extend(callers(program, method));
+            }
             if effects.changes_result
                 && depth <= NEAR
                 && program.method(Side::Old, method).is_some_and(idioms::places_elements)
@@ -280,7 +293,8 @@ impl<'p> Search<'p> {
         for (place, operands) in flow.operands.iter().enumerate() {
             let is_read = trace.changes[place] == Change::Operands
                 && !flow.throws[place]
-                && trace.writes.iter().all(|write| write.0 != place);
+                // A store to an array relies on its length.
+                && (matches!(flow.instructions[place], Instruction::Plain(79..=86)) || trace.writes.iter().all(|write| write.0 != place));
             // An argument that is only passed on beside a changed one is not interpreted here.
             let interpreted = match &flow.instructions[place] {
                 Instruction::Member(_, method) if !method.owner.starts_with("java/") => 1,

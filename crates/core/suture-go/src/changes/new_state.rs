@@ -1,11 +1,13 @@
-//! Refuses new variables that would lack their values in a running process.
+//! Refuses variables that would lack their new values in a running process.
+
+use std::collections::BTreeSet;
 
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_diff::{DataAction, Options};
 
 use super::RESTART;
 use super::edits::Edits;
-use crate::analysis::{Analysis, Root, reach};
+use crate::analysis::{Analysis, Input, Output, Root, Sink, reach};
 use crate::arch::Action;
 use crate::link_map::Id;
 use crate::names;
@@ -22,6 +24,15 @@ pub(super) fn compare(edits: &Edits<'_, '_>, options: &Options) -> Vec<Refusal> 
         all.filter(|(_, symbol)| is_open(symbol.name)).map(|(id, _)| id).collect::<Vec<_>>()
     });
     let mut refusals = Vec::new();
+    for id in grown_slices(edits).into_iter().filter(|id| is_open(new.name(*id))) {
+        let message =
+            "the fix makes it longer and changes code that uses it, but the process has the short one";
+        let help = format!(
+            "replace it in a hook, or {RESTART}; if the old length is safe, say --data '{}=keep'",
+            new.name(id)
+        );
+        refusals.push(new.program.refusal(id, RefusalCode::InitialiserChanged, message, &help));
+    }
     for former in lost {
         let Some(heir) = added.iter().find(|id| succeeds(edits, former, **id)) else { continue };
         let message = format!(
@@ -59,6 +70,30 @@ pub(super) fn compare(edits: &Edits<'_, '_>, options: &Options) -> Vec<Refusal> 
         refusals.push(new.program.refusal(id, RefusalCode::InitialiserChanged, &message, &help));
     }
     refusals
+}
+
+/// The slices that one changed function makes with a larger constant, and another uses.
+fn grown_slices(edits: &Edits<'_, '_>) -> BTreeSet<Id> {
+    let new = &edits.sides[1];
+    let size = |outputs: &[Output<'_>], variable| {
+        let stores = outputs.iter().filter(|output| output.sink == Sink::Variable(new.name(variable)));
+        let inputs = stores.flat_map(|output| &output.inputs);
+        let is_made = inputs.clone().any(|input| *input == Input::Symbol("runtime.makeslice"));
+        inputs
+            .filter_map(|input| if let Input::Number(number) = input { Some(*number) } else { None })
+            .max()
+            .filter(|_| is_made)
+    };
+    let users =
+        |variable| edits.all.iter().filter(|edit| new.targets(edit.ids[1]).any(|id| id == variable)).count();
+    let mut grown = BTreeSet::new();
+    for edit in &edits.all {
+        let grows = |id| size(&edit.outputs[0], id).is_some_and(|old| size(&edit.outputs[1], id) > Some(old));
+        grown.extend(
+            new.targets(edit.ids[1]).filter(|id| new.is_variable(*id) && grows(*id) && users(*id) > 1),
+        );
+    }
+    grown
 }
 
 /// The steps that refer to a variable. Changes of initialisers have their own refusal.
