@@ -50,6 +50,18 @@ struct Trial<'a> {
     work: PathBuf,
 }
 
+/// The answer of `suture` when a JVM refuses an operation.
+#[derive(Debug)]
+struct Refused(String);
+
+impl std::fmt::Display for Refused {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Refused {}
+
 /// A JVM that runs `Trial.java`.
 struct Running(Child, BufReader<ChildStdout>);
 
@@ -148,6 +160,9 @@ impl<'a> Trial<'a> {
             .command(&self.suture)
             .args([verb, "fix.delta", "--pid", &jvm.0.id().to_string()])
             .output()?;
+        if output.status.code() == Some(4) {
+            return Err(Refused(String::from_utf8_lossy(&output.stdout).replace('\n', " ")).into());
+        }
         let has_old_code = output.status.code() == Some(6);
         ended(output, &[0, 6]).map(|_| has_old_code)
     }

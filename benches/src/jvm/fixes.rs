@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{Fix, SOURCES, Trial, list};
+use super::{Fix, Refused, SOURCES, Trial, list};
 use crate::Failure;
 
 const QUICK: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
@@ -53,7 +53,12 @@ fn try_live(trial: &Trial<'_>) -> Result<String, Failure> {
     let mut jvm = trial.start(0, &QUICK, probe, &classes)?;
     let (before, mut has_old_code) = (jvm.ask(advisory)?, false);
     for (verb, expected) in [("apply", &after), ("revert", &before), ("apply", &after)] {
-        has_old_code = trial.operate(verb, &jvm)?;
+        has_old_code = match trial.operate(verb, &jvm) {
+            Err(why) if verb == "apply" && why.is::<Refused>() && jvm.ask(advisory)? == before => {
+                return Ok(format!("refused by the JVM: {why}"));
+            }
+            result => result?,
+        };
         let answer = jvm.ask(advisory)?;
         if answer != *expected {
             return Err(format!("wrong in silence after {verb}: `{answer}` in place of `{expected}`").into());
