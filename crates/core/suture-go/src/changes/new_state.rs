@@ -88,9 +88,10 @@ fn grown_slices(edits: &Edits<'_, '_>) -> BTreeSet<Id> {
         |variable| edits.all.iter().filter(|edit| new.targets(edit.ids[1]).any(|id| id == variable)).count();
     let mut grown = BTreeSet::new();
     for edit in &edits.all {
-        let grows = |id| size(&edit.outputs[0], id).is_some_and(|old| size(&edit.outputs[1], id) > Some(old));
+        let is_longer =
+            |id| size(&edit.outputs[0], id).is_some_and(|old| size(&edit.outputs[1], id) > Some(old));
         grown.extend(
-            new.targets(edit.ids[1]).filter(|id| new.is_variable(*id) && grows(*id) && users(*id) > 1),
+            new.targets(edit.ids[1]).filter(|id| new.is_variable(*id) && is_longer(*id) && users(*id) > 1),
         );
     }
     grown
