@@ -24,6 +24,7 @@ mod link;
 mod listeners;
 mod messages;
 mod metrics;
+mod namespaces;
 mod observe;
 mod permit;
 mod point;

@@ -81,7 +81,7 @@ impl Observer {
     pub(crate) fn look(&mut self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> Look {
         self.known.insert(pid, exec_stamp(pid));
         self.inaccessible.remove(&pid);
-        if crate::listeners::is_rehearsed(pid) {
+        if crate::namespaces::is_rehearsed(pid) {
             return Look::Unseen;
         }
         let target = match engine().examine(pid) {

@@ -12,7 +12,6 @@ mod analysis_gaps;
 pub mod format;
 pub mod go;
 pub mod jvm;
-mod kind;
 pub mod model;
 pub mod point;
 pub mod probes;
@@ -21,7 +20,6 @@ pub mod refusal;
 pub mod report;
 mod schema;
 
-pub use kind::Kind;
-pub use model::Delta;
+pub use model::{Delta, Kind};
 pub use refusal::{Refusal, RefusalCode};
 pub use report::Report;

@@ -8,9 +8,11 @@
 //! Addresses named `address` are link-time virtual addresses of the **old** build (as `readelf`
 //! shows them). The patcher adds the load bias of the module.
 
+mod kind;
+
 use serde::{Deserialize, Serialize};
 
-use crate::Kind;
+pub use self::kind::Kind;
 pub use crate::range::Range;
 use crate::report::Report;
 pub use crate::schema::{

@@ -12,7 +12,8 @@ use suture_fleet_api::listing::{Instance, Listing};
 use suture_fleet_api::software::{Gap, Linked, Service};
 
 use super::Link;
-use crate::listeners::{Listeners, is_sandboxed};
+use crate::listeners::Listeners;
+use crate::namespaces::is_sandboxed;
 use crate::observe;
 use crate::worker::Request;
 use crate::workers::Workers;

@@ -123,12 +123,9 @@ impl<'a, 'd> Search<'a, 'd> {
                 Action::Call => self.passed(context, at, place),
                 Action::Return => self.returned(context, place),
                 // A comparison with a changed limit is a changed check.
-                Action::Compute if step.writes == [Place::Flags] && context.change == Change::Computed => {
+                Action::Compare if context.change == Change::Computed => {
                     let checked = Context { change: Change::Checked, ..context.clone() };
                     self.add(&checked, Lead::Value((Some(at), Place::Flags)));
-                }
-                Action::Compute if place == Place::Flags => {
-                    step.writes.iter().for_each(|to| self.add(context, Lead::Value((Some(at), *to))));
                 }
                 // A sum of two values is a counter or a position. Only scaling keeps a value.
                 Action::Compute | Action::Load

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Target;
 use crate::go::GoModule;
 use crate::jvm::Classes;
-use crate::model::Target;
 
 /// Selects the engine, and has what only that engine needs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
