@@ -289,6 +289,16 @@ impl Request<'_> {
                     finding.fates = made.fates;
                     continue;
                 }
+                let is_lost = |row: &&Row| {
+                    row.verdict == ScanVerdict::Patched
+                        && finding.explains(row)
+                        && matches!(made.fates.get(&row.id), Some(Fate::Open(_)))
+                };
+                if let Some(Row { id, .. }) = survey.report.verdicts.iter().find(is_lost) {
+                    let why = format!("its patch would replace the one for {id}, and leave that open");
+                    finding.fates = keeper::settled(made.fates, Some(&why));
+                    continue;
+                }
                 for (id, known) in introduced(update, &made.raised, self.supply, voice) {
                     voice.note(&format!("the patch introduces {id}: {}", known.title));
                 }

@@ -153,8 +153,10 @@ impl Scanner {
         for (step, to) in steps() {
             let doubt =
                 || format!("{} {to} is not found to be a later version with these fixes", step.from.name);
-            let registry =
-                registry(step.from.ecosystem).filter(|registry| registry.is_later(to, &step.from.version));
+            let of_fixes = step.fixes.values().flat_map(|fix| fix.release.iter().chain([&fix.version]));
+            let mut versions = of_fixes.map(String::as_str).chain([to]);
+            let registry = registry(step.from.ecosystem)
+                .filter(|registry| versions.all(|version| registry.is_later(version, &step.from.version)));
             // The author may have advisories that the reviewer lacks, but both have the archives.
             if registry.ok_or_else(doubt)?.needs_advisories() {
                 continue;

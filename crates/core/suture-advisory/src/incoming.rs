@@ -2,6 +2,7 @@
 
 mod csaf;
 mod header;
+mod location;
 mod order;
 mod osv;
 
@@ -12,6 +13,7 @@ use suture_case::names::VulnerabilityId;
 use suture_case::severity::{Severity, VectorV3, VectorV4};
 
 pub use header::Header;
+pub use location::FixLocation;
 pub use order::compare;
 pub use osv::{Import, Package, Standing};
 

@@ -162,10 +162,11 @@ impl Scan {
                 continue;
             };
             gaps.extend(scanned.gaps.iter().cloned());
+            let patched_from = file.patched_from();
             for finding in &scanned.findings {
                 let accepted = self.names(&finding.id).find_map(|name| service.acceptance(name, now));
                 // A patch doesn't close what the version that it brings has too.
-                let is_closed = !file.raised.contains(&finding.component)
+                let is_closed = !patched_from.contains(&finding.component)
                     && self.names(&finding.id).any(|name| is_patched(file, name));
                 let verdict = match (&finding.impact, accepted) {
                     (Impact::NotAffected(why), _) => ScanVerdict::NotAffected(why.clone()),

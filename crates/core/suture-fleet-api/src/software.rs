@@ -2,7 +2,7 @@
 
 mod linked;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -66,6 +66,9 @@ pub struct LoadedFile {
     /// The versions to which live patches in its processes have raised components.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub raised: Vec<Component>,
+    /// For each vulnerability that those patches close, the release from which they have its fix.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub ported: BTreeMap<String, BTreeSet<Component>>,
     /// The parts of it that could not be identified.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Gap>,
@@ -110,6 +113,11 @@ pub struct Acceptance {
 }
 
 impl LoadedFile {
+    /// The versions from which live patches have code.
+    pub fn patched_from(&self) -> BTreeSet<&Component> {
+        self.raised.iter().chain(self.ported.values().flatten()).collect()
+    }
+
     /// The last part of its path.
     pub fn name(&self) -> &str {
         self.path.rsplit('/').next().unwrap_or_default()
@@ -160,6 +168,7 @@ impl Service {
             file.gaps,
             file.linked.is_some()
         ]);
+        let inputs = if file.ported.is_empty() { inputs } else { serde_json::json!([inputs, file.ported]) };
         format!("{:.20}", Digest::of(inputs.to_string().as_bytes()).to_string())
     }
 

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_advisory::incoming::{Import, Package, Published, Standing, compare};
+use suture_advisory::incoming::{FixLocation, Import, Package, Published, Standing, compare};
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, Linked, LoadedFile};
 use suture_text::page::listed;
@@ -140,8 +140,12 @@ impl History<'_> {
             impacts
         };
         let mut versions = vec![(from, running.clone())];
-        for raised in file.raised.iter().filter(|raised| raised.name == from.name && *raised != from) {
-            versions.push((raised, later(raised, &mut matches.gaps)));
+        for source in
+            file.patched_from().into_iter().filter(|source| source.name == from.name && *source != from)
+        {
+            let mut impacts = later(source, &mut matches.gaps);
+            impacts.retain(|id, _| self.comes_with(id, source, file));
+            versions.push((source, impacts));
         }
         let all = versions
             .iter()
@@ -156,7 +160,7 @@ impl History<'_> {
             to = Some(next);
         }
         let mut steps = BTreeMap::<_, BTreeSet<_>>::new();
-        for (component, (id, impact)) in all {
+        for (component, (id, impact)) in all.clone() {
             if !matches!(impact, Impact::NotAffected(_)) {
                 steps.entry(to.clone().filter(|_| !left.contains_key(id))).or_default().insert(id.clone());
             }
@@ -167,7 +171,64 @@ impl History<'_> {
             });
         }
         matches.introduced.extend(left.into_keys().filter(|id| !running.contains_key(id)));
-        matches.steps.extend(steps.into_iter().map(|(to, holes)| Step { from: from.clone(), to, holes }));
+        let locate = |id: &String| {
+            let release = self
+                .last_fix(all.clone().filter(|(_, (other, _))| *other == id).map(|(_, (_, impact))| impact));
+            Some((id.clone(), self.locate(id, release.or(to.clone())?, from, &running, file.linked.as_ref())))
+        };
+        for (to, holes) in steps {
+            let fixes = holes.iter().filter(|_| to.is_some()).filter_map(locate).collect();
+            matches.steps.push(Step { from: from.clone(), to, holes, fixes });
+        }
+    }
+
+    /// Whether a vulnerability of a version is in the code that patches have taken from that version.
+    fn comes_with(&self, id: &str, source: &Component, file: &LoadedFile) -> bool {
+        let is_later = |other: &Component| {
+            compare(self.ecosystem, &other.version, &source.version) == Some(Ordering::Greater)
+        };
+        let fixes: Vec<_> =
+            file.ported.get(id).into_iter().flatten().filter(|fix| fix.name == source.name).collect();
+        let is_fixed_since = !fixes.is_empty() && fixes.iter().all(|fix| is_later(fix));
+        let begins = || self.entries[id].iter().any(|entry| entry.package.begins_with(&source.version));
+        !is_fixed_since && (file.raised.contains(source) || fixes.contains(&source) || begins())
+    }
+
+    fn locate(
+        &self,
+        id: &str,
+        release: String,
+        from: &Component,
+        running: &BTreeMap<String, Impact>,
+        linked: Option<&Linked>,
+    ) -> FixLocation {
+        let others = self.entries.iter().filter(|(other, _)| **other == id || !running.contains_key(**other));
+        let others: Vec<_> = others.flat_map(|(_, entries)| entries).map(|entry| &entry.package).collect();
+        let mut version = release.clone();
+        for _ in 0..HOPS_MAX {
+            let next = others.iter().find_map(|package| match package.standing(&version) {
+                Ok(Standing::FixedIn(next)) => Some(next),
+                _ => None,
+            });
+            let Some(next) = next else { break };
+            next.clone_into(&mut version);
+        }
+        let packages = || self.entries[id].iter().map(|entry| &entry.package);
+        let agrees = |package: &Package| match package.standing(&from.version) {
+            Ok(Standing::FixedIn(other)) => compare(self.ecosystem, other, &release) == Some(Ordering::Equal),
+            standing => standing == Ok(Standing::Unaffected),
+        };
+        let is_sound = packages().all(agrees) && !others.iter().any(|package| package.begins_with(&release));
+        let imports = || packages().flat_map(|package| &package.imports);
+        let has_symbols = imports().all(|import| !import.symbols.is_empty());
+        let symbols = imports().filter(|_| has_symbols).flat_map(|import| &import.symbols);
+        FixLocation {
+            version,
+            release: is_sound.then_some(release),
+            packages: imports().map(|import| import.path.clone()).collect(),
+            functions: symbols.filter_map(|symbol| symbol.rsplit('.').next()).map(str::to_owned).collect(),
+            is_folded: linked.is_some_and(|linked| linked.has_folded(&from.name)),
+        }
     }
 
     /// The vulnerabilities of a version, whatever a program links.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use suture_advisory::incoming::FixLocation;
 use suture_bundle::Digest;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::Vulnerability;
@@ -47,6 +48,9 @@ pub struct Step {
     pub to: Option<String>,
     /// The ids of the vulnerabilities.
     pub holes: BTreeSet<String>,
+    /// Where the fix of each is, if advisories say so.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fixes: BTreeMap<String, FixLocation>,
 }
 
 /// What becomes of a vulnerability, from the best to the worst.
@@ -78,6 +82,25 @@ pub fn halved<'a>(files: &[&'a Fates]) -> Option<(&'a String, &'a String)> {
         Fate::Open(why) if files.iter().any(|other| other.get(id) == Some(&Fate::Live)) => Some((id, why)),
         _ => None,
     })
+}
+
+/// The value of `LoadedFile::ported` for a build that has the patches of these updates.
+pub fn ported<'a>(
+    build: &str,
+    patches: impl Iterator<Item = (&'a Update, &'a Fates)>,
+) -> BTreeMap<String, BTreeSet<Component>> {
+    let mut all = BTreeMap::<_, BTreeSet<_>>::new();
+    for (update, fates) in patches {
+        let steps =
+            update.targets.iter().filter(|target| target.build == build).flat_map(|target| &target.steps);
+        for step in steps.filter(|step| step.is_ported()) {
+            for (id, fix) in step.fixes.iter().filter(|(id, _)| fates.get(*id) == Some(&Fate::Live)) {
+                let version = fix.release.as_ref().unwrap_or(&fix.version).clone();
+                all.entry(id.clone()).or_default().insert(Component { version, ..step.from.clone() });
+            }
+        }
+    }
+    all
 }
 
 impl Update {
@@ -156,6 +179,27 @@ impl Target {
 }
 
 impl Step {
+    /// Whether each of its fixes is ported by itself. Other steps take whole releases.
+    pub fn is_ported(&self) -> bool {
+        self.from.ecosystem == Ecosystem::Go && !self.fixes.is_empty()
+    }
+
+    /// The step to the latest earlier version that has some of its fixes.
+    pub fn earlier(&self, is_later: impl Fn(&str, &str) -> bool) -> Option<Self> {
+        let (mut fixes, to) = (self.fixes.clone(), self.to.as_ref()?);
+        fixes.retain(|_, fix| is_later(to, &fix.version));
+        let to = fixes
+            .values()
+            .map(|fix| &fix.version)
+            .reduce(|one, other| if is_later(other, one) { other } else { one })?;
+        Some(Self {
+            from: self.from.clone(),
+            to: Some(to.clone()),
+            holes: fixes.keys().cloned().collect(),
+            fixes,
+        })
+    }
+
     /// The same fate for all of its vulnerabilities.
     pub fn all(&self, fate: &Fate) -> Fates {
         self.holes.iter().map(|id| (id.clone(), fate.clone())).collect()

@@ -1,5 +1,7 @@
 //! Gives builds of Go their link maps. A wrapper of `go` keeps what each link was made from, and changes no result.
 
+mod files;
+pub(crate) mod fixes;
 pub(crate) mod flags;
 pub(crate) mod modules;
 mod port;

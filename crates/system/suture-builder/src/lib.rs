@@ -49,6 +49,7 @@ pub use artifact::is_jar;
 pub use coverage::Coverage;
 pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, TwinDifference};
+pub use go::fixes::{Complaint, FixState, GoFixes};
 pub use go::recipe::Recipe;
 pub use go::versions::{ModuleChange, ModuleFix};
 pub use package::{

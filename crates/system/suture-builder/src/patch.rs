@@ -55,6 +55,24 @@ pub(crate) fn between(name: &str, [old, new]: &[PathBuf; 2]) -> Result<Vec<u8>, 
     Ok(run.stdout.bytes())
 }
 
+/// Merges the change from the second text to the third into the first. `None` if they conflict.
+pub(crate) fn merge(sides: [&[u8]; 3]) -> Result<Option<Vec<u8>>, BuildError> {
+    const NAMES: [&str; 3] = ["running", "old", "new"];
+    let unwritable = || BuildError::doing("writing a temporary file");
+    let directory = tempfile::tempdir().map_err(unwritable())?;
+    for (name, text) in NAMES.iter().zip(sides) {
+        std::fs::write(directory.path().join(name), text).map_err(unwritable())?;
+    }
+    let mut diff3 = Command::new("diff3");
+    diff3.current_dir(&directory).args(["--text", "--merge", "--show-overlap"]).args(NAMES);
+    let failed = |why| BuildError::doing("running `diff3`")(std::io::Error::other(why));
+    let mut run = Run::start(&mut diff3, DIFF_TIMEOUT, Leftovers::Kill).map_err(failed)?;
+    if run.wait().map_err(failed)?.code() == Some(1) {
+        return Ok(None);
+    }
+    Ok(Some(run.succeed().map_err(failed)?.stdout.bytes()))
+}
+
 fn strip(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<&'static str, BuildError> {
     let mut first = None;
     for strip in STRIPS {

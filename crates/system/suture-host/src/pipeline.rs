@@ -7,6 +7,7 @@
 //!
 //! `suture build` calls [`run`] itself. `fix`, `propose` and `approve` send the same [`Request`] to a child process.
 
+mod fixes;
 mod package;
 mod project;
 mod request;
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use suture_builder::series::Verdict;
 use suture_builder::{Coverage, PackageFile, Pair, Shipped, Stage};
 use suture_fleet_api::software::Component;
+use suture_proposal::update::Fate;
 
 pub use self::request::{Package, PackageFix, Project, ProjectFix, Request, Subject, single_patch};
 use crate::Failure;
@@ -35,6 +37,8 @@ pub enum Outcome {
     Unchanged(PathBuf, Coverage),
     /// The builds have been compared.
     Built(Box<Built>),
+    /// The result of each fix of [`ProjectFix::Advised`], and the build with those that go live.
+    Ported(Vec<Fate>, Option<Box<Built>>),
 }
 
 /// The comparisons of a request.

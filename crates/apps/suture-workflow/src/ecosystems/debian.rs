@@ -61,6 +61,7 @@ impl Registry for Debian {
                     from: package.clone(),
                     to: Some(to),
                     holes: holes.into_iter().collect(),
+                    fixes: BTreeMap::new(),
                 });
             }
         }

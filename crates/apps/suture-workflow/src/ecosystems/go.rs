@@ -24,6 +24,7 @@ impl Registry for Go {
         }
     }
 
+    /// Only the proposal of an earlier release takes whole modules.
     fn obstacle(&self, job: &Job<'_>) -> Option<String> {
         (job.from.name == "stdlib").then(|| {
             format!("Go {} has the fix; `suture build --module std@FROM..TO --only PACKAGE` ports it", job.to)

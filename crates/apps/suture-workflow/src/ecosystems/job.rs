@@ -27,7 +27,7 @@ pub(crate) struct Job<'a> {
     pub(crate) from: &'a Component,
     pub(crate) to: &'a str,
     /// The earlier steps of the same file, which the build must contain too.
-    pub(crate) taken: &'a [&'a Step],
+    pub(crate) taken: &'a [Step],
     /// The services of this machine.
     pub(crate) local: &'a [Running],
     pub(crate) supply: &'a Supply,
@@ -82,6 +82,15 @@ impl<'a> Job<'a> {
         &self,
         change: fn(&Component, &str) -> Option<ModuleChange>,
     ) -> Result<Project, Failure> {
+        let earlier = self.taken.iter().map(|step| change(&step.from, step.to.as_ref()?));
+        let changes = earlier.chain([change(self.from, self.to)]).collect::<Option<_>>();
+        let changes = changes
+            .ok_or_else(|| Failure::usage(format!("{} {} names no module", self.from.name, self.to)))?;
+        self.project_with(ProjectFix::Modules { changes, only: Vec::new() })
+    }
+
+    /// The build of a program with a fix.
+    pub(crate) fn project_with(&self, fix: ProjectFix) -> Result<Project, Failure> {
         let running =
             self.pid(true).map(|pid| pid.to_string().into()).or_else(|| self.program_file()).ok_or_else(
                 || {
@@ -89,11 +98,6 @@ impl<'a> Job<'a> {
                         .help(format!("copy it to {}", self.supply.place(self.target.name()).display()))
                 },
             )?;
-        let earlier = self.taken.iter().map(|step| change(&step.from, step.to.as_ref()?));
-        let changes = earlier.chain([change(self.from, self.to)]).collect::<Option<_>>();
-        let changes = changes
-            .ok_or_else(|| Failure::usage(format!("{} {} names no module", self.from.name, self.to)))?;
-        let fix = ProjectFix::Modules { changes, only: Vec::new() };
         Ok(Project { source: self.source_tree(), run: None, artifact: None, running: Some(running), fix })
     }
 

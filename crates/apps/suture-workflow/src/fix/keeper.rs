@@ -150,6 +150,13 @@ impl Keeper {
             own.to == update.to
                 && own.builds().is_superset(&update.builds())
                 && update.holes.keys().all(|id| own.holes.contains_key(id))
+                && update.steps().filter(|step| step.is_ported()).flat_map(|step| &step.fixes).all(
+                    |(id, fix)| {
+                        own.steps()
+                            .filter_map(|step| step.fixes.get(id))
+                            .any(|tried| tried.version == fix.version)
+                    },
+                )
         };
         self.patches.iter().rfind(|kept| covers(&kept.record.update))
     }

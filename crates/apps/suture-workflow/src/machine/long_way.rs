@@ -30,7 +30,7 @@ pub(crate) fn build(
     marks.map_or(Ok(()), |marks| write(&work.path().join(PROJECT_FILE), 0o644, marks))?;
     let mut outcome =
         Suture::new(&[pipeline::COMMAND, REQUEST]).by_root(needs_root).run(work.path(), voice)?;
-    if let Outcome::Built(built) = &mut outcome {
+    if let Outcome::Built(built) | Outcome::Ported(_, Some(built)) = &mut outcome {
         let mut kept = work.path().read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
         let fixed = kept.find(|file| file.extension().is_some_and(|end| end == "new"));
         built.fixed_build = fixed.and_then(|file| std::fs::read(file).ok());

@@ -17,7 +17,7 @@ pub(super) struct Evidence<'t> {
     pub(super) target: &'t Target,
     pub(super) delta: Option<Delta>,
     /// The steps in the delta, the versions that it brings in, and the functions that it replaces.
-    pub(super) taken: Vec<&'t Step>,
+    pub(super) taken: Vec<Step>,
     pub(super) raised: Vec<Component>,
     pub(super) replaced: BTreeSet<String>,
     /// The results for the code of this file alone.
@@ -53,11 +53,30 @@ impl<'t> Evidence<'t> {
         merge(&mut self.code, step.all(fate));
     }
 
+    pub(super) fn add_one(&mut self, id: &str, fate: Fate) {
+        merge(&mut self.code, [(id.to_owned(), fate)].into());
+    }
+
+    /// The results so far, for [`Self::retry`].
+    pub(super) fn results(&self) -> [Fates; 3] {
+        [&self.code, &self.incomplete, &self.unproven].map(Clone::clone)
+    }
+
+    /// Gives the vulnerabilities of a step the results that they had `before` a failed attempt.
+    pub(super) fn retry(&mut self, step: &Step, before: &[Fates; 3]) {
+        for (fates, before) in
+            [&mut self.code, &mut self.incomplete, &mut self.unproven].into_iter().zip(before)
+        {
+            fates.retain(|id, _| !step.holes.contains(id));
+            merge(fates, before.clone());
+        }
+    }
+
     /// A vulnerability without a verdict of its own fares as the whole update does.
     pub(super) fn add(&mut self, step: &Step, outcome: &Outcome) {
         let open = |why: Option<String>| Fate::Open(why.unwrap_or_else(|| NO_VERDICT.to_owned()));
         let built = match outcome {
-            Outcome::Prepared(..) => return self.add_all(step, &open(None)),
+            Outcome::Prepared(..) | Outcome::Ported(..) => return self.add_all(step, &open(None)),
             Outcome::Unchanged(_, coverage) => {
                 return self.record(step, step.all(&Fate::NotInProgram), coverage);
             }
@@ -174,7 +193,7 @@ mod tests {
         Target {
             path: path.into(),
             build: path.into(),
-            steps: vec![Step { from, to: Some("2".into()), holes }],
+            steps: vec![Step { from, to: Some("2".into()), holes, fixes: BTreeMap::new() }],
         }
     }
 

@@ -6,7 +6,7 @@ use suture_bundle::Payload;
 use suture_fleet_api::software::Component;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
-use suture_host::pipeline::{Built, Outcome, PackageFix, Subject};
+use suture_host::pipeline::{Built, Outcome, PackageFix, ProjectFix, Subject};
 use suture_host::software::Running;
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::update::{Fate, Fates, Step, Target, Update};
@@ -30,7 +30,8 @@ pub(crate) struct Maker<'a> {
 
 /// Why a step is not even tried.
 pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<String> {
-    Job::of(target, step, supply).map_or_else(Some, |job| job.ecosystem.obstacle(&job))
+    Job::of(target, step, supply)
+        .map_or_else(Some, |job| job.ecosystem.obstacle(&job).filter(|_| !step.is_ported()))
 }
 
 /// Builds and proves the twin of a packaged file, so that a later fix takes less time.
@@ -48,6 +49,14 @@ pub(crate) fn prepare_twin(
         voice,
     )
     .map(drop)
+}
+
+/// The fate of the vulnerabilities whose build has failed. Only an interruption stays an error.
+fn open_after(result: Result<(), Failure>) -> Result<Option<Fate>, Failure> {
+    match result {
+        Err(failure) if failure.code != INTERRUPTED => Ok(Some(Fate::Open(reason(&failure)))),
+        result => result.map(|()| None),
+    }
 }
 
 impl Maker<'_> {
@@ -72,21 +81,59 @@ impl Maker<'_> {
         Ok(evidence::conclude(families.into_values(), &loaded))
     }
 
-    /// The modules or crates of a program are added one by one, and each stays in if the whole still goes live.
+    /// Whole releases are added one by one, and each stays in if the patch still goes live. Else an earlier one is tried.
     fn target<'t>(&self, target: &'t Target) -> Result<Evidence<'t>, Failure> {
         let mut evidence = Evidence::new(target);
-        for step in &target.steps {
-            match self.step(step, &mut evidence) {
-                Err(failure) if failure.code != INTERRUPTED => {
-                    evidence.add_all(step, &Fate::Open(reason(&failure)));
+        let is_ported = |step: &&Step| step.is_ported() && obstacle(target, step, self.supply).is_none();
+        let (ported, whole): (Vec<_>, Vec<_>) = target.steps.iter().partition(is_ported);
+        if let Some(fate) = open_after(self.port(&ported, &mut evidence))? {
+            for step in ported {
+                evidence.add_all(step, &fate);
+            }
+        }
+        for step in whole {
+            let (before, mut next) = (evidence.results(), Some(step.clone()));
+            while let Some(step) = next {
+                evidence.retry(&step, &before);
+                if let Some(fate) = open_after(self.step(&step, &mut evidence))? {
+                    evidence.add_all(&step, &fate);
                 }
-                result => result?,
+                let registry =
+                    ecosystems::registry(step.from.ecosystem).filter(|_| !evidence.taken.contains(&step));
+                next = registry.and_then(|registry| step.earlier(|one, other| registry.is_later(one, other)));
             }
         }
         Ok(evidence)
     }
 
-    fn step<'t>(&self, step: &'t Step, evidence: &mut Evidence<'t>) -> Result<(), Failure> {
+    /// Makes one delta with all fixes of a Go program that can go live.
+    fn port(&self, steps: &[&Step], evidence: &mut Evidence<'_>) -> Result<(), Failure> {
+        let Some(first) = steps.first() else { return Ok(()) };
+        let job = Job {
+            local: self.local,
+            ..Job::of(evidence.target, first, self.supply).map_err(Failure::usage)?
+        };
+        let (mut ids, mut fixes) = (Vec::new(), Vec::new());
+        for (step, id) in steps.iter().flat_map(|step| step.holes.iter().map(move |id| (step, id))) {
+            fixes.push((step.from.name.clone(), step.fixes.get(id).cloned().unwrap_or_default()));
+            ids.push(id);
+        }
+        self.voice.step(&format!("{}: porting the fix of each vulnerability", job.target.path));
+        let subject = Subject::Project(job.project_with(ProjectFix::Advised(fixes))?);
+        let (fates, built) = match long_way::build(subject, self.marks, false, self.voice)? {
+            Outcome::Ported(fates, built) if fates.len() == ids.len() => (fates, built),
+            _ => return Err(Failure::unexpected("the build has given no verdict")),
+        };
+        if let Some(built) = built {
+            evidence.delta = Some(self.delta(&job, &built)?);
+            evidence.raised = built.raised;
+            evidence.taken.extend(steps.iter().copied().cloned());
+        }
+        ids.into_iter().zip(fates).for_each(|(id, fate)| evidence.add_one(id, fate));
+        Ok(())
+    }
+
+    fn step(&self, step: &Step, evidence: &mut Evidence<'_>) -> Result<(), Failure> {
         let alone =
             Job { local: self.local, ..Job::of(evidence.target, step, self.supply).map_err(Failure::usage)? };
         let Job { target, from, to, ecosystem, .. } = alone;
@@ -121,7 +168,7 @@ impl Maker<'_> {
         if built.raised.iter().all(|raised| raised.name != from.name) && built.whole.delta.is_some() {
             evidence.raised.push(Component { version: to.to_owned(), ..from.clone() });
         }
-        evidence.taken.push(step);
+        evidence.taken.push(step.clone());
         evidence.add(step, &outcome);
         Ok(())
     }
@@ -130,8 +177,10 @@ impl Maker<'_> {
         let subject = job.ecosystem.request(job)?;
         let is_package = matches!(subject, Subject::Package(_));
         // The new delta replaces the earlier one, so it must contain the earlier steps.
-        if let Some(lost) =
-            job.taken.iter().find(|step| is_package || step.from.ecosystem != job.from.ecosystem)
+        if let Some(lost) = job
+            .taken
+            .iter()
+            .find(|step| is_package || step.is_ported() || step.from.ecosystem != job.from.ecosystem)
         {
             return Err(Failure::usage(format!(
                 "the patch for {} takes that file from a release of {}, and can't also update {}",

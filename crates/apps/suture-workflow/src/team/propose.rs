@@ -16,7 +16,7 @@ use suture_host::audit::act::INTERRUPTED;
 use suture_patch::Class;
 use suture_proposal::bundle::Made;
 use suture_proposal::plan::{Nodes, Plan};
-use suture_proposal::update::{Fate, Fates, Update};
+use suture_proposal::update::{Fate, Fates, Update, ported};
 use suture_proposal::{Authorship, marks};
 use suture_text::page::listed;
 use suture_transport::OperatorClient;
@@ -285,11 +285,16 @@ impl Member<'_> {
             let proposals =
                 needs.updates.iter().filter(|proposed| proposed.proposal.builds.contains(&file.build));
             let raised: BTreeSet<_> = proposals
+                .clone()
                 .flat_map(|proposed| &proposed.raised)
                 .filter(|raised| raised.ecosystem != Ecosystem::Debian && !file.components.contains(raised))
                 .collect();
-            (!raised.is_empty())
-                .then(|| LoadedFile { raised: raised.into_iter().cloned().collect(), ..file.clone() })
+            let ported = ported(&file.build, proposals.map(|proposed| (&proposed.update, &proposed.fates)));
+            (!raised.is_empty() || !ported.is_empty()).then(|| LoadedFile {
+                raised: raised.into_iter().cloned().collect(),
+                ported,
+                ..file.clone()
+            })
         };
         let services: Vec<_> = needs
             .software

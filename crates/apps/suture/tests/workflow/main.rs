@@ -35,6 +35,7 @@ scenarios! {
     fix_debian_package
     fix_go_dependency
     fix_go_module
+    fix_go_one_by_one
     fix_jar_dependency
     fix_outside_the_jar
     fix_packaged_jar

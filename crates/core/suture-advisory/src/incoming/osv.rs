@@ -133,6 +133,14 @@ impl Package {
         result
     }
 
+    /// Whether the changes of this release may have introduced the vulnerability. Those include its pre-releases.
+    pub fn begins_with(&self, version: &str) -> bool {
+        let stable = |version: &str| version.split('-').next().unwrap_or_default().to_owned();
+        let is_start = |event: &Event| matches!(event, Event::Introduced(at) if self.order(&stable(at), &stable(version)) == Ok(Ordering::Equal));
+        self.standing(version) != Ok(Standing::Unaffected)
+            && (self.ranges.is_empty() || self.ranges.iter().flatten().any(is_start))
+    }
+
     /// The last event that a version has passed decides.
     fn in_range<'a>(&self, events: &'a [Event], version: &str) -> Result<Standing<'a>, String> {
         if !events.iter().any(|event| matches!(event, Event::Introduced(_))) {

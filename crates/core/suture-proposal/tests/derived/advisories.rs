@@ -123,3 +123,17 @@ fn a_jar_without_a_group_matches_any() {
     });
     assert_eq!(found, [Some("org.example:frames".to_owned()), None]);
 }
+
+#[test]
+fn a_release_is_backported_only_if_it_is_known_to_have_made_the_fix_and_no_vulnerability() {
+    for (other, version, release) in [
+        (advisory(2, "introduced=0 fixed=1.0.5"), "1.0.3", Some("1.0.3")),
+        (advisory(2, "introduced=1.0.1 fixed=1.0.5"), "1.0.5", Some("1.0.3")),
+        (advisory(2, "introduced=1.0.3-rc.1 fixed=1.0.5"), "1.0.5", None),
+        (advisory(1, "introduced=0 fixed=1.0.2"), "1.0.3", None),
+    ] {
+        let found = matches(&[advisory(1, "introduced=0 fixed=1.0.3"), other], "v1.0.0");
+        let fix = &found.steps[0].fixes["CVE-2099-0001"];
+        assert_eq!((&*fix.version, fix.release.as_deref()), (version, release));
+    }
+}

@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use semver::Version;
 use suture_os::command::{Leftovers, Run};
 
 use crate::error::{BuildError, GoError};
@@ -56,6 +57,42 @@ pub(super) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> 
         _ => return Err(failed(&run.last_words()).into()),
     };
     Ok(directory.canonicalize().map_err(|why| failed(&why))?)
+}
+
+/// Reads a version with or without its prefix. Before 1.21, the first release of a line of Go had two numbers.
+pub(super) fn number(module: &str, version: &str) -> Result<Version, GoError> {
+    let bare = version.trim_start_matches("go").trim_start_matches('v');
+    Version::parse(bare).or_else(|_| Version::parse(&format!("{bare}.0"))).map_err(|_| GoError::NoModule {
+        name: format!("{module}@{version}").escape_debug().to_string(),
+        said: "that is not the version of a release".to_owned(),
+    })
+}
+
+/// A version as Go writes it.
+pub(super) fn spelt(module: &str, version: &Version) -> String {
+    format!("{}{version}", if module == STANDARD { "go" } else { "v" })
+}
+
+/// The last stable release before a version. For the standard library, it must be of the same line.
+pub(super) fn previous(module: &str, version: &Version) -> Result<Option<Version>, GoError> {
+    if module == STANDARD {
+        return Ok(version
+            .patch
+            .checked_sub(1)
+            .map(|patch| Version::new(version.major, version.minor, patch)));
+    }
+    let name = format!("{module}@v{version}");
+    let mut go = crate::sandbox::downloader("go");
+    go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off")]);
+    let run = Run::start(go.args(["list", "-m", "-versions", "--", &name]), FETCH_TIMEOUT, Leftovers::Kill);
+    let run =
+        run.and_then(Run::succeed).map_err(|why| GoError::NoModule { name, said: format!("`go` {why}") })?;
+    let listed = run.stdout.text();
+    let all = listed.split_whitespace().filter_map(|word| number(module, word).ok());
+    // The first release of a line descends from the start of the line before, whose point releases may have the fix too.
+    let is_ancestor =
+        |other: &Version| other.patch == 0 || (other.major, other.minor) == (version.major, version.minor);
+    Ok(all.filter(|other| other.pre.is_empty() && other < version && is_ancestor(other)).max())
 }
 
 /// The modules whose files a fix names, each with its version.

@@ -70,13 +70,13 @@ fn order(one: &str, other: &str) -> Option<Ordering> {
 }
 
 /// Keeps the higher version of a module, and returns whether that is the new one.
-fn raise(versions: &mut BTreeMap<String, String>, module: &str, version: &str) -> bool {
+pub(super) fn raise(versions: &mut BTreeMap<String, String>, module: &str, version: &str) -> bool {
     let is_higher = versions.get(module).is_none_or(|known| order(version, known) == Some(Ordering::Greater));
     versions.extend(is_higher.then(|| (module.to_owned(), version.to_owned())));
     is_higher
 }
 
-fn component(name: &str, version: &str) -> Component {
+pub(super) fn component(name: &str, version: &str) -> Component {
     Component {
         ecosystem: Ecosystem::Go,
         name: name.to_owned(),

@@ -7,6 +7,7 @@ use std::str::FromStr;
 
 use suture_fleet_api::software::Component;
 
+use super::files::{built_from, go_files, has_go_files, is_go};
 use super::modules::{STANDARD, fetch, is_path};
 use super::port;
 use super::recipe::Recipe;
@@ -17,7 +18,6 @@ use crate::patch;
 const OWN_LOOP_VARIABLES: u32 = 22;
 /// From this version on, a constraint sets the language of a file.
 const FILE_LANGUAGES: u32 = 21;
-const SOURCES: [&str; 7] = ["go", "s", "S", "c", "cc", "cpp", "h"];
 
 /// The changes between two versions of a module, or of a crate.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -83,49 +83,28 @@ impl Recipe<'_> {
             (changes.to_vec(), ModuleFix::default())
         };
         let (mut fix, mut unused) = (Vec::new(), only.iter().collect::<BTreeSet<_>>());
-        let failed = || BuildError::doing("writing a temporary file");
-        let marked = tempfile::NamedTempFile::new().map_err(failed())?;
         for ModuleChange { module, from, to } in &changes {
-            let (own, place) = self.place(module, source)?;
+            let (own, _) = self.place(module, source)?;
             let from =
                 from.as_deref().or(own).ok_or_else(|| GoError::NoVersion { module: module.clone() })?;
             let [old, new] = [fetch(module, from)?, fetch(module, to)?];
             let linked = fetch(module, own.unwrap_or(from)).unwrap_or_else(|_| old.clone());
-            let raised = self.raised_language(module, &linked, &new)?;
-            // The files that stay the same get another meaning too.
-            let changes_loops = raised >= Some(OWN_LOOP_VARIABLES)
-                && language(&old).max(language(&linked)) < OWN_LOOP_VARIABLES;
-            let table = fs::read_to_string(linked.join("internal/godebugs/table.go"))
-                .ok()
-                .filter(|_| module == STANDARD);
-            let is_vendored = |file: &Path| {
-                let has =
-                    |tree: &Path| file.parent().is_some_and(|package| has_go_files(&tree.join(package)));
-                !place.starts_with("vendor")
-                    || source.is_some_and(|source| has(&source.join(&place)))
-                    || !has(&old)
-            };
-            for file in &built_from(&old) | &built_from(&new) {
+            let target = Target::new(self, module, source, [&linked, &old, &new])?;
+            for file in &built_from(&old, true) | &built_from(&new, true) {
                 let is_chosen = only.is_empty() || only.iter().any(|own| file.starts_with(own));
-                let mut sides = [&old, &new].map(|tree| tree.join(&file));
-                if !is_chosen || !is_vendored(&file) {
+                if !is_chosen || !target.has(&file) {
                     continue;
                 }
-                if fs::read(&sides[0]).ok() == fs::read(&sides[1]).ok() {
-                    sides = [linked.join(&file), linked.join(&file)];
-                    let has_loop = || fs::read_to_string(&sides[0]).is_ok_and(|text| text.contains("for "));
-                    if !(changes_loops && is_go(&file) && has_loop()) {
-                        continue;
+                let read = |tree: &Path| fs::read(tree.join(&file)).ok();
+                let diff = match read(&new) {
+                    content if content != read(&old) => target.diff(&file, &old, content.as_deref())?,
+                    _ if target.changes_meaning(&file) => {
+                        target.diff(&file, &linked, read(&linked).as_deref())?
                     }
-                }
-                if let Some(text) = ported(&sides[1], raised, table.as_deref()) {
-                    fs::write(&marked, text).map_err(failed())?;
-                    marked.path().clone_into(&mut sides[1]);
-                }
-                if fs::read(&sides[0]).ok() != fs::read(&sides[1]).ok() {
-                    fix.extend(patch::between(&place.join(&file).to_string_lossy(), &sides)?);
-                    unused.retain(|path| !file.starts_with(path));
-                }
+                    _ => continue,
+                };
+                unused.retain(|path| diff.is_empty() || !file.starts_with(path));
+                fix.extend(diff);
             }
         }
         match unused.first() {
@@ -148,7 +127,11 @@ impl Recipe<'_> {
     }
 
     /// The program's version of a module, and the directory under which a fix names its files.
-    fn place(&self, module: &str, source: Option<&Path>) -> Result<(Option<&str>, PathBuf), GoError> {
+    pub(super) fn place(
+        &self,
+        module: &str,
+        source: Option<&Path>,
+    ) -> Result<(Option<&str>, PathBuf), GoError> {
         if module == STANDARD {
             return Ok((Some(self.info.toolchain()), format!("{STANDARD}@{}", self.info.toolchain()).into()));
         }
@@ -172,59 +155,77 @@ impl Recipe<'_> {
     }
 }
 
+/// A module of the program, into which the files of a newer release are ported.
+pub(super) struct Target<'a> {
+    place: PathBuf,
+    source: Option<&'a Path>,
+    linked: &'a Path,
+    old: &'a Path,
+    new: &'a Path,
+    raised_language: Option<u32>,
+    /// The source of the standard library's table of settings.
+    table: Option<String>,
+}
+
+impl<'a> Target<'a> {
+    /// Takes the directories of the program's version, and of the two versions between which the change was made.
+    pub(super) fn new(
+        recipe: &Recipe<'_>,
+        module: &str,
+        source: Option<&'a Path>,
+        [linked, old, new]: [&'a Path; 3],
+    ) -> Result<Self, GoError> {
+        let table =
+            fs::read_to_string(linked.join("internal/godebugs/table.go")).ok().filter(|_| module == STANDARD);
+        let (place, raised_language) =
+            (recipe.place(module, source)?.1, recipe.raised_language(module, linked, new)?);
+        Ok(Self { place, source, linked, old, new, raised_language, table })
+    }
+
+    /// A vendored module lacks the packages that the program doesn't import.
+    pub(super) fn has(&self, file: &Path) -> bool {
+        let has = |tree: &Path| file.parent().is_some_and(|package| has_go_files(&tree.join(package)));
+        !self.place.starts_with("vendor")
+            || self.source.is_some_and(|source| has(&source.join(&self.place)))
+            || !has(self.old)
+    }
+
+    /// Whether the loops of a file get another meaning, even if its text stays the same.
+    pub(super) fn changes_meaning(&self, file: &Path) -> bool {
+        self.raised_language >= Some(OWN_LOOP_VARIABLES)
+            && language(self.old).max(language(self.linked)) < OWN_LOOP_VARIABLES
+            && is_go(file)
+            && fs::read_to_string(self.linked.join(file)).is_ok_and(|text| text.contains("for "))
+    }
+
+    /// The diff that gives a file of the tree `base` this content, rewritten for the program's language and settings.
+    pub(super) fn diff(
+        &self,
+        file: &Path,
+        base: &Path,
+        content: Option<&[u8]>,
+    ) -> Result<Vec<u8>, BuildError> {
+        let failed = || BuildError::doing("writing a temporary file");
+        let directory = tempfile::tempdir().map_err(failed())?;
+        let written = directory.path().join("new");
+        if let Some(content) = content {
+            let ported = self.ported(file, content);
+            fs::write(&written, ported.as_ref().map_or(content, String::as_bytes)).map_err(failed())?;
+        }
+        patch::between(&self.place.join(file).to_string_lossy(), &[base.join(file), written])
+    }
+
+    fn ported(&self, file: &Path, content: &[u8]) -> Option<String> {
+        let text = str::from_utf8(content).ok().filter(|_| is_go(file))?;
+        let Some(table) = &self.table else { return Some(port::in_language(text, self.raised_language?)) };
+        let directory = self.new.join(file.parent()?);
+        let package = go_files(&directory).flat_map(fs::read_to_string).chain([text.to_owned()]);
+        let settings: Vec<_> = package.flat_map(|other| port::unknown_settings(&other, table)).collect();
+        Some(port::with_unlisted(text.to_owned(), &settings))
+    }
+}
+
 fn language(module: &Path) -> u32 {
     let text = fs::read_to_string(module.join("go.mod")).unwrap_or_default();
     text.lines().find_map(|line| line.strip_prefix("go ")).map_or(0, minor)
-}
-
-/// A file of Go in another language, or for a standard library with this `table` of settings.
-fn ported(file: &Path, language: Option<u32>, table: Option<&str>) -> Option<String> {
-    let text = fs::read_to_string(file).ok().filter(|_| is_go(file))?;
-    let Some(table) = table else { return Some(port::in_language(&text, language?)) };
-    let package = go_files(file.parent()?).filter_map(|other| fs::read_to_string(other).ok());
-    let settings: Vec<_> = package.flat_map(|other| port::unknown_settings(&other, table)).collect();
-    Some(port::with_unlisted(text, &settings))
-}
-
-fn is_go(file: &Path) -> bool {
-    file.extension().is_some_and(|own| own == "go")
-}
-
-fn go_files(directory: &Path) -> impl Iterator<Item = PathBuf> {
-    let files = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
-    files.filter(|file| is_go(file) && !is_test(file))
-}
-
-fn has_go_files(directory: &Path) -> bool {
-    go_files(directory).next().is_some()
-}
-
-fn is_test(file: &Path) -> bool {
-    file.to_string_lossy().ends_with("_test.go")
-}
-
-/// The files of a module that a build may read: its sources, and all below a package that embeds some.
-fn built_from(module: &Path) -> BTreeSet<PathBuf> {
-    let is_read = |entry: &walkdir::DirEntry| {
-        let is_other_module = entry.depth() > 0 && entry.path().join("go.mod").exists();
-        entry.file_name() != "testdata" && !is_other_module
-    };
-    let embeds = |file: PathBuf| fs::read_to_string(file).is_ok_and(|text| text.contains("\n//go:embed "));
-    let (mut files, mut embedding) = (BTreeSet::new(), Vec::new());
-    for entry in walkdir::WalkDir::new(module).into_iter().filter_entry(is_read).flatten() {
-        let path = entry.path();
-        if entry.file_type().is_dir() {
-            embedding.extend(go_files(path).any(embeds).then(|| path.to_owned()));
-            continue;
-        }
-        let is_source = path.extension().is_some_and(|own| SOURCES.iter().any(|known| own == *known));
-        let is_list = ["go.mod", "go.sum"].iter().any(|name| entry.file_name() == *name);
-        if !is_test(path)
-            && !is_list
-            && (is_source || embedding.iter().any(|package| path.starts_with(package)))
-        {
-            files.extend(path.strip_prefix(module).map(Path::to_owned));
-        }
-    }
-    files
 }

@@ -7,7 +7,7 @@ use suture_authorization::Patch;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile, Service};
 use suture_process::TargetProcess;
 use suture_proposal::bundle::{Opened, Record};
-use suture_proposal::update::Fate;
+use suture_proposal::update::{Fate, ported};
 use suture_trust::{Digest, Probed, Received};
 
 use super::Process;
@@ -89,7 +89,9 @@ pub fn add_raised(fixes: &[Fix], running: &mut Running) {
         let applied = fixes
             .iter()
             .filter(|fix| fix.changes(file) && processes.iter().any(|process| fix.runs_in(process)));
-        let raised: BTreeSet<_> = applied.flat_map(|fix| fix.versions_in(file)).collect();
+        let raised: BTreeSet<_> = applied.clone().flat_map(|fix| fix.versions_in(file)).collect();
+        let records = applied.filter_map(|fix| fix.record.as_ref());
+        file.ported = ported(&file.build, records.map(|record| (&record.update, &record.fates)));
         file.raised = raised.into_iter().filter(|component| !file.components.contains(component)).collect();
     }
 }
@@ -150,7 +152,9 @@ impl Fix {
         let targets = record.update.targets.iter().filter(|target| target.build == file.build);
         let stepped = targets
             .flat_map(|target| &target.steps)
-            .filter(|step| step.holes.iter().any(|id| self.vulnerabilities.contains(id)))
+            .filter(|step| {
+                step.fixes.is_empty() && step.holes.iter().any(|id| self.vulnerabilities.contains(id))
+            })
             .filter_map(|step| Some(Component { version: step.to.clone()?, ..step.from.clone() }));
         // Bundles of earlier releases have only their steps.
         let mut versions = if record.raised.is_empty() { stepped.collect() } else { record.raised.clone() };

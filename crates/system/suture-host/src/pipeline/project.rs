@@ -3,8 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use suture_builder::series::Series;
-use suture_builder::{BuildError, Builds, Coverage, GoError, ModuleChange, ModuleFix, Order, Recipe};
+use suture_builder::{
+    BuildError, Builds, Coverage, GoError, GoFixes, ModuleChange, ModuleFix, Order, Recipe,
+};
 
+use super::fixes::Trials;
 use super::series::Job;
 use super::{Built, Observer, Outcome, Project, ProjectFix, Request, single_patch, stages, unsplit};
 use crate::Failure;
@@ -38,6 +41,13 @@ pub(super) fn run(
     let settings = &with_project_marks(&request.comparison, source);
     let artifact = &place_of_build(runs.as_deref(), artifact);
     let series = match fix {
+        ProjectFix::Advised(fixes) => {
+            suture_builder::require_sandbox().map_err(failed)?;
+            let fixes = GoFixes::fetch(recipe().map_err(failed)?, own_tree.as_deref(), fixes, &mut |what| {
+                observer.step(what);
+            });
+            return Trials { fixes, order, artifact, settings, observer, builds: None }.run();
+        }
         ProjectFix::Modules { changes, only } => {
             if recipe().is_err() && suture_builder::has_locked_crates(source) && !only.is_empty() {
                 return Err(Failure::usage("a crate is updated as a whole").help("leave --only out"));

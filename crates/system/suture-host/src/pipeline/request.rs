@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use suture_advisory::incoming::FixLocation;
 use suture_builder::ModuleChange;
 
 use crate::comparison::Settings;
@@ -51,6 +52,8 @@ pub enum ProjectFix {
     Patches(Vec<PathBuf>),
     /// A range of commits.
     Commits(String),
+    /// The fixes of a Go program, each with its module. One that is refused is left out.
+    Advised(Vec<(String, FixLocation)>),
     /// Other versions of Go modules or crates.
     Modules {
         /// The versions.

@@ -32,10 +32,16 @@ release 1.0.2 new
 java_daemon
 start_java -cp "$WORK/server-1.0.0.jar:$WORK/answer-1.0.0.jar:$WORK/words-1.0.0.jar" Server
 
+# A later release that can't be had doesn't block an earlier fix.
 advisory CVE-2099-0001 Maven org.example:answer 0 1.0.1
-exits 0 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s
+advisory CVE-2099-0002 Maven org.example:answer 0 1.0.3
+exits 3 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s --json
+json '[.verdicts | sort_by(.id)[].state] == ["patched", "open"]'
 answers 'old 1.0.1'
 
 advisory CVE-2099-0002 Maven org.example:answer 0 1.0.2
 exits 3 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s --json
 json '.updates[0].fates["CVE-2099-0002"].why | contains("may be in words-1.0.2.jar")'
+# That patch would close less than the one that runs.
+omits applying
+answers 'old 1.0.1'

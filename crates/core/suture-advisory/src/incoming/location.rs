@@ -1,0 +1,24 @@
+//! Where the advisories of a vulnerability locate its fix.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+/// The fix of one vulnerability in one component.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FixLocation {
+    /// The first version that has the fix, and introduces no vulnerability that a later version fixes.
+    pub version: String,
+    /// The release that made the fix, unless advisories disagree about it or it introduced a vulnerability.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
+    /// The vulnerable Go packages. Without any, the fix may be anywhere in the component.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub packages: BTreeSet<String>,
+    /// Their vulnerable functions and methods, without receivers. Without any, all may be vulnerable.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub functions: BTreeSet<String>,
+    /// Whether the program names no code of the module, so that only its source shows which functions it uses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_folded: bool,
+}

@@ -1,0 +1,186 @@
+//! The source changes that each contain the whole fix of a vulnerability.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use semver::Version;
+use suture_advisory::incoming::FixLocation;
+
+use super::source;
+use super::trees::{ModulePath, Trees, Versions};
+use crate::error::{BuildError, GoError};
+use crate::go::files::{built_from, is_go};
+use crate::go::modules::{self, STANDARD, number};
+use crate::go::versions::{ModuleChange, ModuleFix, Target};
+
+/// The content of a file, if it exists.
+pub(super) type Content = Option<Rc<[u8]>>;
+
+/// How a change reaches the running version. All upgrades are applied before the first backport.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Method {
+    /// The packages are taken as the fixed version has them.
+    Upgrade,
+    /// What the fixing release has changed in them is merged into the running version.
+    Backport,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Candidate {
+    pub(super) method: Method,
+    pub(super) module: String,
+    version: Version,
+    /// The packages that it covers, changed or not, each with the new version of its module.
+    pub(super) packages: BTreeMap<ModulePath, Version>,
+    /// The files whose content changes, or whose meaning does in a newer language.
+    pub(super) files: Vec<FileChange>,
+    pub(super) unlinked: Versions,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct FileChange {
+    /// Its key in [`Candidate::packages`].
+    pub(super) owner: ModulePath,
+    /// Its path in the module.
+    pub(super) path: PathBuf,
+    /// The name of its package in symbols.
+    pub(super) package: String,
+    /// The directory of the module's new version.
+    pub(super) tree: PathBuf,
+    pub(super) running: Content,
+    pub(super) old: Content,
+    pub(super) new: Content,
+    pub(super) declarations: BTreeSet<String>,
+}
+
+impl Candidate {
+    /// The candidates for a fix, the best first, or why there is none.
+    pub(super) fn all(trees: &mut Trees<'_>, module: &str, fix: &FixLocation) -> Result<Vec<Self>, String> {
+        let unchanged = format!(
+            "{module} {} changes no code that its advisory names, so a patch can't contain the fix; see the advisory",
+            fix.version
+        );
+        let module = if module == "stdlib" { STANDARD } else { module };
+        let upgrade = Self::upgrade(trees, module, &fix.version, &fix.packages);
+        if matches!(&upgrade, Ok(Some(upgrade)) if upgrade.files.is_empty()) {
+            return Err(unchanged);
+        }
+        let mut all = vec![upgrade, Self::backport(trees, module, fix)];
+        if module != STANDARD && !fix.packages.is_empty() {
+            all.push(Self::upgrade(trees, module, &fix.version, &BTreeSet::new()));
+        }
+        let why = all.iter().find_map(|result| result.as_ref().err()).map(ToString::to_string);
+        let found: Vec<_> =
+            all.into_iter().flatten().flatten().filter(|found| !found.files.is_empty()).collect();
+        let elsewhere =
+            || format!("its fix can't be told from the other changes up to version {}", fix.version);
+        if found.is_empty() { Err(why.unwrap_or_else(elsewhere)) } else { Ok(found) }
+    }
+
+    fn upgrade(
+        trees: &mut Trees<'_>,
+        module: &str,
+        to: &str,
+        named: &BTreeSet<String>,
+    ) -> Result<Option<Self>, BuildError> {
+        let to = number(module, to)?;
+        // The packages of another line of Go need its compiler and its runtime.
+        if module == STANDARD && to.minor != number(module, &trees.running(module)?)?.minor {
+            return Ok(None);
+        }
+        Self::between(trees, module, None, &to, named).map(Some)
+    }
+
+    fn backport(trees: &mut Trees<'_>, module: &str, fix: &FixLocation) -> Result<Option<Self>, BuildError> {
+        let Some(release) = &fix.release else { return Ok(None) };
+        let (release, running) = (number(module, release)?, number(module, &trees.running(module)?)?);
+        let Some(before) = modules::previous(module, &release)?.filter(|before| *before > running) else {
+            return Ok(None);
+        };
+        let found = Self::between(trees, module, Some(&before), &release, &fix.packages)?;
+        // An advisory may name a later release than the one that made the fix.
+        let has_fix = |file: &FileChange| {
+            fix.functions.is_empty()
+                || !fix.functions.is_disjoint(&file.declarations)
+                || file.path.starts_with("vendor")
+        };
+        Ok(Some(found).filter(|found| found.files.iter().any(has_fix)))
+    }
+
+    fn between(
+        trees: &mut Trees<'_>,
+        module: &str,
+        from: Option<&Version>,
+        to: &Version,
+        named: &BTreeSet<String>,
+    ) -> Result<Self, BuildError> {
+        let (after, unlinked) = required(trees, module, to)?;
+        let before = from.map(|from| required(trees, module, from)).transpose()?.unwrap_or_default().0;
+        let (mut packages, mut files) = (BTreeMap::new(), Vec::new());
+        for package in trees.scope(named, &after)? {
+            if let Some(version) =
+                after.get(&package.0).filter(|version| before.get(&package.0) != Some(version))
+            {
+                files.extend(changes(trees, &package, [&before, &after])?);
+                packages.insert(package, number(module, version)?);
+            }
+        }
+        let method = if from.is_some() { Method::Backport } else { Method::Upgrade };
+        Ok(Self { method, module: module.to_owned(), version: to.clone(), packages, files, unlinked })
+    }
+
+    /// Whether it makes all changes of the other.
+    pub(super) fn contains(&self, other: &Self) -> bool {
+        let is_later = [self.method, other.method] == [Method::Upgrade; 2];
+        other.files.iter().all(|theirs| {
+            self.files.iter().filter(|ours| ours.path == theirs.path && ours.owner == theirs.owner).any(
+                |ours| {
+                    is_later && self.packages[&ours.owner] >= other.packages[&ours.owner]
+                        || ours.old == theirs.old && ours.new == theirs.new
+                },
+            )
+        })
+    }
+}
+
+/// The versions that a release requires of the linked modules, and of the others.
+fn required(trees: &Trees<'_>, module: &str, version: &Version) -> Result<(Versions, Versions), BuildError> {
+    let change = ModuleChange::new(module, None, &modules::spelt(module, version));
+    let change = change.ok_or_else(|| GoError::NotLinked { module: module.escape_debug().to_string() })?;
+    let (changes, ModuleFix { unlinked, .. }) = trees.recipe.with_requirements(&[change])?;
+    Ok((changes.into_iter().map(|change| (change.module, change.to)).collect(), unlinked))
+}
+
+fn changes(
+    trees: &mut Trees<'_>,
+    owner: &ModulePath,
+    [before, after]: [&Versions; 2],
+) -> Result<Vec<FileChange>, BuildError> {
+    let (module, directory) = owner;
+    let sides =
+        [trees.tree(module, &Versions::new())?, trees.tree(module, before)?, trees.tree(module, after)?];
+    let target = Target::new(&trees.recipe, module, trees.source, sides.each_ref().map(PathBuf::as_path))?;
+    let import = Path::new(if module == STANDARD { "" } else { module }).join(directory);
+    let import = import.to_string_lossy().trim_end_matches('/').to_owned();
+    let package = if trees.recipe.info.package() == Some(&import) { "main".to_owned() } else { import };
+    let names = &built_from(&sides[1].join(directory), false) | &built_from(&sides[2].join(directory), false);
+    let is_built = |path: &PathBuf| {
+        let is_of_subpackage = is_go(path) && path.parent() != Some(directory);
+        !is_of_subpackage && !source::is_foreign(path) && target.has(path)
+    };
+    let mut files = Vec::new();
+    for path in names.iter().map(|name| directory.join(name)).filter(is_built) {
+        let [running, old, new] =
+            sides.each_ref().map(|tree| fs::read(tree.join(&path)).ok().map(Rc::<[u8]>::from));
+        if old != new || target.changes_meaning(&path) {
+            let [old_text, new_text] =
+                [&old, &new].map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()));
+            let declarations = source::changed_declarations(&old_text, &new_text);
+            let (owner, package, tree) = (owner.clone(), package.clone(), sides[2].clone());
+            files.push(FileChange { owner, path, package, tree, running, old, new, declarations });
+        }
+    }
+    Ok(files)
+}

@@ -1,0 +1,107 @@
+//! Combines candidates into one diff against the running version.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use semver::Version;
+
+use super::candidate::{Candidate, Content, FileChange, Method};
+use super::trees::{ModulePath, Trees, Versions};
+use crate::error::{BuildError, GoError};
+use crate::go::modules::{STANDARD, spelt};
+use crate::go::requirements::{component, raise};
+use crate::go::versions::{ModuleFix, Target};
+use crate::patch;
+
+/// The new content of each file, with the last change that went into it.
+type Files<'c> = BTreeMap<ModulePath, (Content, &'c FileChange)>;
+
+/// Remembers each three-way merge, since most trials repeat it. A conflict has no content.
+#[derive(Default)]
+pub(super) struct Merger(BTreeMap<[Content; 3], Content>);
+
+/// The version to which each package is upgraded.
+fn levels<'c>(candidates: &[&'c Candidate]) -> BTreeMap<&'c ModulePath, &'c Version> {
+    let upgrades = candidates.iter().filter(|candidate| candidate.method == Method::Upgrade);
+    let mut levels = BTreeMap::new();
+    for (package, version) in upgrades.flat_map(|candidate| &candidate.packages) {
+        let level = levels.entry(package).or_insert(version);
+        *level = version.max(level);
+    }
+    levels
+}
+
+impl Merger {
+    pub(super) fn check(&mut self, candidates: &[&Candidate]) -> Result<(), BuildError> {
+        self.files(candidates).map(drop)
+    }
+
+    pub(super) fn fix(
+        &mut self,
+        trees: &mut Trees<'_>,
+        candidates: &[&Candidate],
+    ) -> Result<ModuleFix, BuildError> {
+        let (mut fix, files) = (ModuleFix::default(), self.files(candidates)?);
+        for ((module, path), (content, last)) in &files {
+            let running = trees.tree(module, &Versions::new())?;
+            let target = Target::new(&trees.recipe, module, trees.source, [&running, &running, &last.tree])?;
+            fix.diff.extend(target.diff(path, &running, content.as_deref())?);
+        }
+        // A scan knows the backported release of a fix from its advisory, but not the dependencies of that release.
+        let backports = candidates.iter().filter(|candidate| candidate.method == Method::Backport);
+        let dependencies = backports.flat_map(|candidate| {
+            candidate.packages.iter().filter(|((module, _), _)| *module != candidate.module)
+        });
+        let changed: BTreeSet<_> =
+            candidates.iter().flat_map(|candidate| &candidate.files).map(|file| &file.owner).collect();
+        let taken = levels(candidates)
+            .into_iter()
+            .chain(dependencies)
+            .filter(|(package, _)| changed.contains(package));
+        let raised = taken.map(|((module, _), version)| match module.as_str() {
+            STANDARD => component("stdlib", &version.to_string()),
+            _ => component(module, &spelt(module, version)),
+        });
+        fix.raised.extend(raised.collect::<BTreeSet<_>>());
+        for (module, version) in candidates.iter().flat_map(|candidate| &candidate.unlinked) {
+            raise(&mut fix.unlinked, module, version);
+        }
+        Ok(fix)
+    }
+
+    fn files<'c>(&mut self, candidates: &[&'c Candidate]) -> Result<Files<'c>, BuildError> {
+        let (levels, mut files, mut merged) = (levels(candidates), Files::new(), BTreeSet::new());
+        for (candidate, file) in
+            candidates.iter().flat_map(|one| one.files.iter().map(move |file| (one, file)))
+        {
+            let (version, level) = (&candidate.packages[&file.owner], levels.get(&file.owner).copied());
+            let key = (file.owner.0.clone(), file.path.clone());
+            let content = match candidate.method {
+                Method::Upgrade if level == Some(version) => file.new.clone(),
+                Method::Backport if level < Some(version) && merged.insert(file) => {
+                    let ours = files.get(&key).map_or(&file.running, |(content, _)| content);
+                    self.merge(ours, file, version)?
+                }
+                _ => continue,
+            };
+            files.insert(key, (content, file));
+        }
+        Ok(files)
+    }
+
+    fn merge(&mut self, ours: &Content, file: &FileChange, version: &Version) -> Result<Content, BuildError> {
+        if *ours == file.old || *ours == file.new {
+            return Ok(file.new.clone());
+        } else if file.old == file.new {
+            return Ok(ours.clone());
+        }
+        let sides = [ours, &file.old, &file.new].map(Clone::clone);
+        if let [Some(ours), Some(old), Some(new)] = &sides
+            && !self.0.contains_key(&sides)
+        {
+            self.0.insert(sides.clone(), patch::merge([ours, old, new])?.map(Into::into));
+        }
+        let conflict =
+            || GoError::Conflict { file: file.path.display().to_string(), version: version.to_string() };
+        Ok(Some(self.0.get(&sides).cloned().flatten().ok_or_else(conflict)?))
+    }
+}

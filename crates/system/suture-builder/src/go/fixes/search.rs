@@ -1,0 +1,151 @@
+//! Chooses the candidates of each build. The first has all fixes, and each failure narrows down its cause.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Candidates by their numbers. One with a lower number is applied first.
+type Set = BTreeSet<usize>;
+
+/// A failed build, which one of its suspects has caused.
+#[derive(Debug)]
+pub(super) struct Failure {
+    /// Each suspect, with the other candidates that must fail if it is the cause.
+    pub(super) suspects: BTreeMap<usize, Set>,
+    pub(super) why: String,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Search {
+    /// For each fix, its candidates from the best to the worst.
+    options: Vec<Vec<usize>>,
+    accepted: Set,
+    refused: BTreeMap<usize, String>,
+    /// A trial has at most one new suspect of each.
+    unexplained: Vec<Failure>,
+}
+
+impl Search {
+    pub(super) fn new(options: Vec<Vec<usize>>) -> Self {
+        Self { options, ..Self::default() }
+    }
+
+    /// The accepted candidates and at least one more. `merges` says why some can't be applied together.
+    pub(super) fn next(&mut self, merges: &mut dyn FnMut(&Set) -> Result<(), String>) -> Option<Set> {
+        loop {
+            self.explain();
+            let (mut trial, mut conflict) = (self.accepted.clone(), None);
+            for candidate in self.pending() {
+                let has_rival = |failure: &Failure| {
+                    failure.suspects.contains_key(&candidate)
+                        && failure.suspects.keys().any(|other| trial.contains(other))
+                };
+                if self.unexplained.iter().any(has_rival) {
+                    continue;
+                }
+                trial.insert(candidate);
+                if let Err(why) = merges(&trial) {
+                    trial.remove(&candidate);
+                    conflict.get_or_insert((candidate, why));
+                }
+            }
+            if trial != self.accepted {
+                return Some(trial);
+            }
+            // A conflict is final only now, because any other candidate might have resolved it.
+            self.refused.extend([conflict?]);
+        }
+    }
+
+    pub(super) fn accept(&mut self, trial: &Set) {
+        self.accepted.clone_from(trial);
+    }
+
+    pub(super) fn fail(&mut self, failures: Vec<Failure>) {
+        self.unexplained.extend(failures);
+    }
+
+    /// The members of a trial that have passed no earlier one.
+    pub(super) fn untried(&self, trial: &Set) -> Set {
+        trial - &self.accepted
+    }
+
+    /// The accepted candidate of a fix, or the reasons against all of them.
+    pub(super) fn result(&self, fix: usize) -> Result<usize, String> {
+        let options = self.options[fix].iter();
+        options.clone().copied().find(|option| self.accepted.contains(option)).ok_or_else(|| {
+            let mut seen = BTreeSet::new();
+            let reasons =
+                options.filter_map(|option| self.refused.get(option)).filter(|why| seen.insert(*why));
+            reasons.map(String::as_str).collect::<Vec<_>>().join("; and ")
+        })
+    }
+
+    fn pending(&self) -> Set {
+        let open = self.options.iter().filter(|all| all.iter().all(|option| !self.accepted.contains(option)));
+        open.filter_map(|all| all.iter().copied().find(|option| !self.refused.contains_key(option))).collect()
+    }
+
+    /// Refuses the last suspect of each failure.
+    fn explain(&mut self) {
+        for Failure { suspects, why } in &mut self.unexplained {
+            suspects.retain(|suspect, _| !self.accepted.contains(suspect));
+            if let Some((cause, others)) = suspects.first_key_value().filter(|_| suspects.len() == 1) {
+                for candidate in others.iter().chain([cause]) {
+                    self.refused.entry(*candidate).or_insert_with(|| why.clone());
+                }
+            }
+        }
+        self.unexplained
+            .retain(|failure| failure.suspects.keys().all(|suspect| !self.refused.contains_key(suspect)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the number of builds. `suspects` gets the new candidates of a trial, and one of them that is bad.
+    fn run(search: &mut Search, bad: &Set, suspects: fn(&Set, usize) -> Set) -> usize {
+        let mut builds = 0;
+        while let Some(trial) = search.next(&mut |_| Ok(())) {
+            builds += 1;
+            let failure = |cause: &usize| Failure {
+                suspects: suspects(&search.untried(&trial), *cause)
+                    .into_iter()
+                    .map(|one| (one, Set::new()))
+                    .collect(),
+                why: "bad".to_owned(),
+            };
+            let failures: Vec<_> = trial.intersection(bad).map(failure).collect();
+            if failures.is_empty() { search.accept(&trial) } else { search.fail(failures) }
+        }
+        builds
+    }
+
+    #[test]
+    fn a_refused_fix_never_blocks_another() {
+        let options: Vec<_> = (0..4).map(|fix| vec![fix, fix + 4]).collect();
+        for pattern in 0..1 << 8 {
+            let bad: Set = (0..8).filter(|bit| pattern >> bit & 1 == 1).collect();
+            let [mut exact, mut blind] = [(); 2].map(|()| Search::new(options.clone()));
+            assert!(run(&mut exact, &bad, |_, cause| [cause].into()) <= 3);
+            run(&mut blind, &bad, |all, _| all.clone());
+            for (fix, all) in options.iter().enumerate() {
+                let best = all.iter().copied().find(|option| !bad.contains(option));
+                assert_eq!([exact.result(fix).ok(), blind.result(fix).ok()], [best; 2], "{bad:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_conflict_waits_for_the_change_that_resolves_it() {
+        let mut search = Search::new(vec![vec![0], vec![1], vec![2]]);
+        let merges = &mut |trial: &Set| {
+            let conflicts = trial.contains(&2) || trial.contains(&0) && !trial.contains(&1);
+            if conflicts { Err("conflict".to_owned()) } else { Ok(()) }
+        };
+        while let Some(trial) = search.next(merges) {
+            search.accept(&trial);
+        }
+        assert_eq!([0, 1, 2].map(|fix| search.result(fix)), [Ok(0), Ok(1), Err("conflict".to_owned())]);
+    }
+}

@@ -1,0 +1,157 @@
+//! The fetched versions of a program's modules, and the packages that a fix may be in.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::source;
+use crate::error::{BuildError, GoError};
+use crate::go::files::{built_from, go_files, has_go_files, is_go, is_test};
+use crate::go::modules::{STANDARD, fetch, is_path};
+use crate::go::recipe::Recipe;
+
+/// The modules that have another version than in the program.
+pub(super) type Versions = BTreeMap<String, String>;
+/// A module, and a directory or a file in it.
+pub(super) type ModulePath = (String, PathBuf);
+
+/// A port replaces this table by unlisted settings.
+const SETTINGS: &str = "internal/godebugs";
+
+pub(super) struct Trees<'a> {
+    pub(super) recipe: Recipe<'a>,
+    pub(super) source: Option<&'a Path>,
+    fetched: BTreeMap<(String, String), PathBuf>,
+    imports: BTreeMap<PathBuf, BTreeSet<String>>,
+}
+
+impl<'a> Trees<'a> {
+    pub(super) fn new(recipe: Recipe<'a>, source: Option<&'a Path>) -> Self {
+        Self { recipe, source, fetched: BTreeMap::new(), imports: BTreeMap::new() }
+    }
+
+    /// The program's version of a module.
+    pub(super) fn running(&self, module: &str) -> Result<String, GoError> {
+        let (version, _) = self.recipe.place(module, self.source)?;
+        version.map(str::to_owned).ok_or_else(|| GoError::NoVersion { module: module.to_owned() })
+    }
+
+    pub(super) fn tree(&mut self, module: &str, versions: &Versions) -> Result<PathBuf, BuildError> {
+        let key =
+            (module.to_owned(), versions.get(module).cloned().map_or_else(|| self.running(module), Ok)?);
+        if !self.fetched.contains_key(&key) {
+            self.fetched.insert(key.clone(), fetch(module, &key.1)?);
+        }
+        Ok(self.fetched[&key].clone())
+    }
+
+    /// The packages that may have a part of a fix: the named ones, and all that they import.
+    /// Without a name, or with an unknown one, they are all packages of the modules in `versions`.
+    pub(super) fn scope(
+        &mut self,
+        named: &BTreeSet<String>,
+        versions: &Versions,
+    ) -> Result<BTreeSet<ModulePath>, BuildError> {
+        let roots: Vec<_> =
+            named.iter().map(|path| self.resolve(path, versions)).collect::<Result<_, _>>()?;
+        if let Some(roots) = roots.into_iter().collect::<Option<Vec<_>>>().filter(|roots| !roots.is_empty()) {
+            return if versions.contains_key(STANDARD) {
+                self.standard_scope(roots, versions)
+            } else {
+                self.imported(roots, versions, &|_| true)
+            };
+        }
+        let mut all = BTreeSet::new();
+        for module in versions.keys() {
+            for tree in [self.tree(module, versions)?, self.tree(module, &Versions::new())?] {
+                let files = built_from(&tree, true).into_iter().filter(|file| is_go(file));
+                all.extend(files.filter_map(|file| Some((module.clone(), file.parent()?.to_owned()))));
+                // C code may lie beside the packages that include it.
+                all.insert((module.clone(), PathBuf::new()));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Go's team names each public package that a fix changes, but not the vendored and internal ones behind it.
+    fn standard_scope(
+        &mut self,
+        roots: Vec<ModulePath>,
+        versions: &Versions,
+    ) -> Result<BTreeSet<ModulePath>, BuildError> {
+        let is_private =
+            |(_, path): &ModulePath| path.iter().any(|part| part == "internal" || part == "vendor");
+        let runtime = ["runtime", SETTINGS].map(|path| (STANDARD.to_owned(), path.into()));
+        let runtime = self.imported(runtime.into(), versions, &is_private)?;
+        let is_in_runtime = roots.iter().any(|root| runtime.contains(root));
+        self.imported(roots, versions, &|package| {
+            is_private(package) && (is_in_runtime || !runtime.contains(package))
+        })
+    }
+
+    fn imported(
+        &mut self,
+        mut pending: Vec<ModulePath>,
+        versions: &Versions,
+        is_followed: &dyn Fn(&ModulePath) -> bool,
+    ) -> Result<BTreeSet<ModulePath>, BuildError> {
+        let (mut found, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        while let Some(package) = pending.pop() {
+            let directory = self.tree(&package.0, versions)?.join(&package.1);
+            let imports = self.imports.entry(directory).or_insert_with_key(|directory| {
+                let files = go_files(directory).filter(|file| !source::is_foreign(file));
+                files.flat_map(fs::read).flat_map(|text| source::imports(&text)).collect()
+            });
+            for path in imports.clone().into_iter().filter(|path| seen.insert(path.clone())) {
+                pending.extend(self.resolve(&path, versions)?.filter(is_followed));
+            }
+            found.insert(package);
+        }
+        Ok(found)
+    }
+
+    fn resolve(&mut self, import: &str, versions: &Versions) -> Result<Option<ModulePath>, BuildError> {
+        let places: Vec<ModulePath> = if versions.contains_key(STANDARD) {
+            ["", "vendor"].map(|top| (STANDARD.to_owned(), Path::new(top).join(import))).into()
+        } else {
+            let linked =
+                self.recipe.info.module_versions().into_iter().filter_map(|(required, replacement)| {
+                    let inner = Path::new(import).strip_prefix(required.path).ok()?;
+                    Some((replacement.unwrap_or(required).path.to_owned(), inner.to_owned()))
+                });
+            linked.filter(|(module, _)| self.running(module).is_ok()).collect()
+        };
+        for (module, inner) in places.into_iter().filter(|_| is_path(import)) {
+            if has_go_files(&self.tree(&module, versions)?.join(&inner)) {
+                return Ok(Some((module, inner)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the source of all modules is known, and none of it refers to these functions.
+    pub(super) fn never_uses(&mut self, functions: &BTreeSet<String>) -> bool {
+        if functions.is_empty() || ["", "init", "main"].iter().any(|name| functions.contains(*name)) {
+            return false;
+        }
+        let is_free = |entry: walkdir::Result<walkdir::DirEntry>| {
+            let Ok(path) = entry.map(walkdir::DirEntry::into_path) else { return false };
+            let is_compiled = is_go(&path) && !is_test(&path) && !path.is_dir();
+            !is_compiled
+                || fs::read_to_string(path)
+                    .is_ok_and(|text| !functions.iter().any(|name| source::uses(&text, name)))
+        };
+        // A tree that the user offers is not known to be the program's before it has been built.
+        self.recipe
+            .info
+            .module_versions()
+            .into_iter()
+            .map(|(required, replacement)| replacement.unwrap_or(required))
+            .all(|used| {
+                !used.sum.is_empty()
+                    && self
+                        .tree(used.path, &Versions::new())
+                        .is_ok_and(|tree| walkdir::WalkDir::new(tree).into_iter().all(is_free))
+            })
+    }
+}
