@@ -22,7 +22,7 @@ check: style ## format, lints, tidiness, and the fastest tests; installs nothing
 test: ## the tests that need only Rust and a C compiler; needs no root, and installs nothing
 	@scripts/test-basic
 
-test-all: setup ## installs compilers and servers, and runs the demos and the tests that `make test` skips (needs root)
+test-all: setup ## installs compilers and servers, and runs a demo and the tests that `make test` skips (needs root)
 	@scripts/test-all $(BESIDE_DEMOS)
 
 test-deep: setup ## the slow tests that CI leaves out, the drills on etcd, redis, corosync and the demo chain, and the documentation of the crates
@@ -30,6 +30,10 @@ test-deep: setup ## the slow tests that CI leaves out, the drills on etcd, redis
 	@SUTURE_TEST_EVERY_CALL=1 scripts/test --test livepatch
 	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
 	@$(MAKE) --no-print-directory docs lint-chain test-chain
+	@$(MAKE) --no-print-directory differential SEEDS=0..96
+	@demo/run --short
+	@demo/run --agent
+	@scripts/test-dashboard demo
 	@demo/run --etcd-module good-patch
 	@demo/run --redis-cluster good-patch
 	@demo/run --corosync good-patch near-timeout

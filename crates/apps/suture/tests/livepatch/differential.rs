@@ -12,6 +12,7 @@ mod service;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::iter::StepBy;
 use std::ops::Range;
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -106,15 +107,18 @@ fn trial(language: &dyn Language, service: &Service, directory: &Path) -> Result
     }
 }
 
-fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("DIFFERENTIAL_SEEDS") else { return 0..SHAPES.len() as u64 };
+/// By default, every `stride`th shape is tried once.
+fn seeds(stride: usize) -> StepBy<Range<u64>> {
+    let Ok(text) = std::env::var("DIFFERENTIAL_SEEDS") else {
+        return (stride as u64 - 1..SHAPES.len() as u64).step_by(stride);
+    };
     let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    range.expect("DIFFERENTIAL_SEEDS is a range such as 0..1000")
+    range.expect("DIFFERENTIAL_SEEDS is a range such as 0..1000").step_by(1)
 }
 
-fn check(language: &dyn Language) {
+fn check(language: &dyn Language, stride: usize) {
     let (mut counts, mut faults) = (BTreeMap::<Outcome, u32>::new(), Vec::new());
-    for seed in seeds() {
+    for seed in seeds(stride) {
         let service = Service::generate(seed);
         let (directory, shape) = (tempfile::tempdir().unwrap(), service.fixed().shape);
         let needs_hook = matches!(shape, Shape::StartupWithHook | Shape::NewVariableWithHook);
@@ -135,15 +139,15 @@ fn check(language: &dyn Language) {
 
 #[test]
 fn generated_fixes_keep_the_rule_with_gcc_and_clang() {
-    check(&c::C);
+    check(&c::C, 1);
 }
 
 #[test]
 fn generated_fixes_keep_the_rule_in_go() {
-    check(&go::Go);
+    check(&go::Go, 4);
 }
 
 #[test]
 fn generated_fixes_keep_the_rule_in_java() {
-    check(&jvm::Java);
+    check(&jvm::Java, 4);
 }

@@ -9,7 +9,7 @@ java_jar() {
   mkdir -p "$record"
   printf '%s\n' groupId=org.example "artifactId=$1" "version=$2" > "$record/pom.properties"
   cat > "$tree/$3.java"
-  javac -J-XX:TieredStopAtLevel=1 -J-XX:-UsePerfData -cp "$WORK/*" "$tree/$3.java"
+  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData -cp "$WORK/*" "$tree/$3.java"
   env -C "$tree" zip --quiet --recurse-paths "$WORK/$1-$2.jar" . --exclude '*.java'
 }
 
