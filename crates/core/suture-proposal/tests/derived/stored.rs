@@ -6,7 +6,7 @@ use suture_fleet_api::amendment::amended;
 use suture_proposal::Authorship;
 use suture_proposal::bundle::{Delta, Made, Opened, Record};
 use suture_proposal::invitation::{Invitation, bare_groups};
-use suture_proposal::update::Fate;
+use suture_proposal::update::{Fate, Update, ported};
 use suture_trust::{Digest, TrustRoot};
 
 fn stored(name: &str) -> Vec<u8> {
@@ -125,4 +125,14 @@ fn a_token_is_found_in_the_text_around_it() {
         assert!(Invitation::read(&text).unwrap() == Invitation::read(&token).unwrap(), "{text}");
     }
     assert!(Invitation::read(&(token + &other)).is_err_and(|why| why.contains("several tokens")));
+}
+
+#[test]
+fn a_stored_update_names_the_release_of_each_ported_fix() {
+    let json: serde_json::Value = serde_json::from_slice(&stored("team/ported-update.json")).unwrap();
+    let update: Update = serde_json::from_value(json.clone()).unwrap();
+    assert_eq!(serde_json::json!(update), json);
+    let of = |fate| ported("0a1b", [(&update, &update.targets[0].steps[0].all(&fate))].into_iter());
+    assert_eq!(of(Fate::Live)["CVE-2099-0001"].first().unwrap().version, "1.0.3");
+    assert!(of(Fate::Open(String::new())).is_empty());
 }

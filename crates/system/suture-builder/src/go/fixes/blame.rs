@@ -11,7 +11,8 @@ use suture_text::page::clean;
 use super::candidate::{Candidate, FileChange};
 use super::search::Failure;
 use super::source::words;
-use crate::error::BuildError;
+use crate::error::{BuildError, GoError};
+use crate::go::modules::STANDARD;
 
 /// One reason why a trial can't go live.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +24,12 @@ pub struct Complaint {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Place {
     Symbol(String),
-    File { package: String, name: String },
+    File {
+        package: String,
+        name: String,
+    },
+    /// A `go.mod`, which the standard library has no part in.
+    Requirements,
     Unknown,
 }
 
@@ -60,7 +66,9 @@ impl Complaint {
         }
         if found.is_empty() {
             let why = error.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
-            found.push(Self { place: Place::Unknown, why: format!("{why:.600}") });
+            let is_required = matches!(error, BuildError::Go(GoError::Requirement { .. }));
+            let place = if is_required { Place::Requirements } else { Place::Unknown };
+            found.push(Self { place, why: format!("{why:.600}") });
         }
         Ok(found)
     }
@@ -91,6 +99,7 @@ impl Complaint {
                 return if file.path.ends_with(name) { Match::Exact } else { Match::None };
             }
             Place::File { package, name } if *package == file.package => file.path.ends_with(name),
+            Place::Requirements if file.owner.0 != STANDARD => false,
             _ => return Match::None,
         };
         if is_exact { Match::Exact } else { Match::Package }
