@@ -46,7 +46,7 @@ impl<'a> Trees<'a> {
     }
 
     /// The packages that may have a part of a fix: the named ones, and all that they import.
-    /// Without a name, or with an unknown one, they are all packages of the modules in `versions`.
+    /// Without a name, with an unknown one, or with C code that may include any file, they are all packages of the modules in `versions`.
     pub(super) fn scope(
         &mut self,
         named: &BTreeSet<String>,
@@ -55,11 +55,17 @@ impl<'a> Trees<'a> {
         let roots: Vec<_> =
             named.iter().map(|path| self.resolve(path, versions)).collect::<Result<_, _>>()?;
         if let Some(roots) = roots.into_iter().collect::<Option<Vec<_>>>().filter(|roots| !roots.is_empty()) {
-            return if versions.contains_key(STANDARD) {
-                self.standard_scope(roots, versions)
-            } else {
-                self.imported(roots, versions, &|_| true)
-            };
+            if versions.contains_key(STANDARD) {
+                return self.standard_scope(roots, versions);
+            }
+            let (packages, mut has_c) = (self.imported(roots, versions, &|_| true)?, false);
+            for (module, path) in packages.iter().filter(|(module, _)| versions.contains_key(module)) {
+                let directory = self.tree(module, versions)?.join(path);
+                has_c |= self.imports.get(&directory).is_none_or(|imports| imports.contains("C"));
+            }
+            if !has_c {
+                return Ok(packages);
+            }
         }
         let mut all = BTreeSet::new();
         for module in versions.keys() {
