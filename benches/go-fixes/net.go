@@ -31,6 +31,8 @@ func pages(out io.Writer) {
 		"<svg><style>&lt;/style>&lt;b></style></svg>",
 		"<math><p a=/>x</p></math><svg><a b=/>y",
 		`<!DOCTYPE html PUBLIC "x" "y"><input TYPE=Hidden>`,
+		// Only a copy in lower case, which is what takes the time, makes this "hidden".
+		"<table><input type=h\u0130dden>",
 		strings.Repeat("<div>", 600),
 	} {
 		tree, err := html.Parse(strings.NewReader(page))
@@ -59,6 +61,28 @@ func frames(out io.Writer) {
 	fmt.Fprintln(out, err)
 }
 
+// The old decoder unpacks a name again for each piece of its value. This name is invalid, so it shows when that happens.
+func unfinishedField(out io.Writer) {
+	_, err := hpack.NewDecoder(4096, func(hpack.HeaderField) {}).Write([]byte{0, 0x81, 0xff, 5, 'v'})
+	fmt.Fprintln(out, err)
+}
+
+// Prints whether the client acknowledges a frame size of zero.
+func invalidSetting(out io.Writer) {
+	client, server := net.Pipe()
+	defer server.Close()
+	go new(http2.Transport).NewClientConn(client)
+	_, _ = io.ReadFull(server, make([]byte, len(http2.ClientPreface)))
+	go http2.NewFramer(server, nil).WriteSettings(http2.Setting{ID: http2.SettingMaxFrameSize})
+	for framer := http2.NewFramer(nil, server); ; {
+		frame, err := framer.ReadFrame()
+		if settings, ok := frame.(*http2.SettingsFrame); err != nil || ok && settings.IsAck() {
+			fmt.Fprintln(out, err == nil)
+			return
+		}
+	}
+}
+
 // request goes through a new connection of HTTP/2.
 func request() string {
 	transport := &http2.Transport{AllowHTTP: true}
@@ -82,6 +106,8 @@ func serve(out http.ResponseWriter, in *http.Request) {
 	}
 	try(out, func() { pages(out) })
 	try(out, func() { frames(out) })
+	unfinishedField(out)
+	invalidSetting(out)
 	choose := (&httpproxy.Config{HTTPProxy: "proxy.example", NoProxy: "*.example.org"}).ProxyFunc()
 	proxy, err := choose(&url.URL{Scheme: "http", Host: "[2001:db8::1%.example.org]:80"})
 	fmt.Fprintln(out, proxy, err, request())

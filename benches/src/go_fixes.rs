@@ -127,13 +127,14 @@ impl Trial<'_> {
 
     /// The report of `suture build`, or of `suture diff` on the builds that it has kept.
     fn compare(&self) -> Result<String, Failure> {
-        let (Fix { program: name, versions: [old, new], only, .. }, module) =
+        let (Fix { program: name, advisory, versions: [old, new], only, .. }, module) =
             (self.fix, &self.program.module);
         fs::create_dir_all(self.work.join("source"))?;
         let (fetch, package, source) = match &self.program.package {
             Some(package) => (format!("go get {package}@{old}"), package.as_str(), ""),
             None => (
-                format!(r#"cp "$SOURCES/{name}.go" .; go get {module}@{old}; go mod tidy"#),
+                format!(r#"find "$SOURCES" '(' -name {name}.go -o -name {advisory}.go ')' -exec cp {{}} . ';'
+                    go get {module}@{old}; go mod tidy"#),
                 ".",
                 "--source source",
             ),
@@ -189,6 +190,7 @@ impl Trial<'_> {
             let output = self
                 .shell(&format!(r#"exec "$SUTURE" {verb} fix.delta --pid {}"#, running.0.id()))
                 .output()?;
+            fs::write(self.work.join(format!("{verb}.log")), &output.stdout)?;
             has_old_code = output.status.code() == Some(6);
             ended(output, &[0, 6])?;
             let answer =
@@ -202,7 +204,7 @@ impl Trial<'_> {
         let remarks = [
             (!self.fix.compatible.is_empty(), " with `--type`"),
             (before == after, "; the probe shows no fix"),
-            (has_old_code, "; old code goes on"),
+            (has_old_code, "; not protected"),
         ];
         Ok(remarks
             .into_iter()
