@@ -133,8 +133,10 @@ impl Trial<'_> {
         let (fetch, package, source) = match &self.program.package {
             Some(package) => (format!("go get {package}@{old}"), package.as_str(), ""),
             None => (
-                format!(r#"find "$SOURCES" '(' -name {name}.go -o -name {advisory}.go ')' -exec cp {{}} . ';'
-                    go get {module}@{old}; go mod tidy"#),
+                format!(
+                    r#"find "$SOURCES" '(' -name {name}.go -o -name {advisory}.go ')' -exec cp {{}} . ';'
+                    go get {module}@{old}; go mod tidy"#
+                ),
                 ".",
                 "--source source",
             ),

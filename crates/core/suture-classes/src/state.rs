@@ -8,6 +8,7 @@ mod effects;
 mod flow;
 mod idioms;
 mod new_fields;
+mod null_fields;
 mod program;
 mod results;
 

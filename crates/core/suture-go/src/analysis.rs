@@ -98,6 +98,33 @@ impl<'p, 'd> Analysis<'p, 'd> {
         sites
     }
 
+    /// The calls of a function through the variables that hold its value.
+    pub(crate) fn value_calls(&self, function: Id) -> Vec<(Id, usize)> {
+        let mut variables: BTreeSet<_> = self.users(function).collect();
+        for (user, at) in self.sites(function) {
+            let body = self.body(user);
+            let taken = body.steps[at].writes.iter().filter(|_| body.steps[at].action != Action::Call);
+            variables.extend(
+                taken.flat_map(|place| body.uses(Some(at), *place)).filter_map(|(step, _)| body.target(step)),
+            );
+        }
+        let mut found = Vec::new();
+        for (user, at) in
+            variables.into_iter().filter(|id| self.is_variable(*id)).flat_map(|id| self.sites(id))
+        {
+            let body = &self.body(user);
+            let next = |step: usize| {
+                let loaded =
+                    body.steps[step].writes.iter().filter(move |_| body.steps[step].action == Action::Load);
+                loaded.flat_map(move |place| body.uses(Some(step), *place)).map(|(next, _)| next)
+            };
+            let is_indirect =
+                |step: &usize| body.steps[*step].action == Action::Call && body.target(*step).is_none();
+            found.extend(reach([at], 2, next).into_iter().filter(is_indirect).map(|call| (user, call)));
+        }
+        found
+    }
+
     /// The calls of a method through the interfaces that its type is converted to.
     ///
     /// Most of the standard library's interfaces would lead everywhere, and are left out.

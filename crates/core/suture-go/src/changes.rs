@@ -6,6 +6,7 @@ pub(crate) mod escapes;
 mod foreign;
 mod mixed;
 mod new_state;
+mod nil_fields;
 mod old_code;
 mod old_state;
 mod pairs;
@@ -98,7 +99,8 @@ impl<'p, 'd> Changes<'p, 'd> {
         if refusals.is_empty() {
             let edits = Edits::find(&pairs, &old_code.functions, start.hooks);
             let mixed = mixed::find(&edits);
-            refusals = [new_state::compare(&edits, options), mixed.refusals].concat();
+            refusals =
+                [new_state::compare(&edits, options), nil_fields::compare(&edits), mixed.refusals].concat();
             awaited = mixed.awaited;
             already_run = old_state::find(&edits, &old_code.functions, &variables.overwritten);
         }

@@ -70,6 +70,21 @@ pub(crate) fn is_runtime(name: &str) -> bool {
     name.starts_with("runtime.") || name.starts_with("internal/runtime/")
 }
 
+/// Whether a function of the runtime sends to a channel.
+pub(crate) fn sends(name: &str) -> bool {
+    matches!(name, "runtime.chansend1" | "runtime.selectnbsend")
+}
+
+/// Whether the name of a function says that it makes an object or fills in its settings.
+pub(crate) fn is_constructor(name: &str) -> bool {
+    let own = name.rsplit('.').next().unwrap_or_default();
+    ["new", "default", "defaults", "configure", "setup", "init", "provision"].iter().any(|word| {
+        own.split_at_checked(word.len()).is_some_and(|(first, rest)| {
+            first.eq_ignore_ascii_case(word) && !rest.starts_with(char::is_lowercase)
+        })
+    })
+}
+
 /// The package of a function, a variable or a type with a name. Types of the language have an empty one.
 pub(crate) fn package(name: &str) -> &str {
     let plain = name.split('[').next().unwrap_or_default();

@@ -188,9 +188,9 @@ pub enum Refusal {
     /// The process has loaded a JVM, or Go code that the patch is not for.
     #[error("{0}")]
     UnsupportedRuntime(String),
-    /// The engine for classes refuses.
+    /// Another engine refuses, in its own words.
     #[error("{why}")]
-    Jvm {
+    Engine {
         /// The code, which is one of the others or `attach-disabled`.
         code: &'static str,
         /// The reason.
@@ -379,7 +379,7 @@ impl Refusal {
             Self::NotApplied => "not-applied",
             Self::Journal { .. } => "journal",
             Self::Gone => "gone",
-            Self::Jvm { code, .. } => code,
+            Self::Engine { code, .. } => code,
             Self::PatchImage(_) => "home",
         }
     }
@@ -452,7 +452,7 @@ impl Refusal {
             }
             Self::Unsupported(_) | Self::NoRoom { .. } => "restart the process with the fixed build",
             Self::UnsupportedRuntime(_) => Runtime::HELP,
-            Self::Jvm { help, .. } => help,
+            Self::Engine { help, .. } => help,
             Self::LimitReached { .. } => "raise the limit named and try again",
             Self::MemoryPolicy { .. } => "change the rule named, or restart the process with the fixed build",
             Self::Unwritable { .. } => "start the program without that kind of memory, with the fixed build",

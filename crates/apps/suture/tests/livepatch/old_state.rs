@@ -31,7 +31,7 @@ fn results_that_stay_in_use_are_found_with_gcc_and_clang() {
 
 #[test]
 fn results_that_stay_in_use_are_found_in_cpp_programs() {
-    lists_the_stale(&Pair::build("cpp/old_state.cpp", "g++ -O2"), 6);
+    lists_the_stale(&Pair::build("cpp/old_state.cpp", "g++ -O2"), 7);
 }
 
 #[test]
@@ -73,6 +73,7 @@ fn a_lock_is_released_by_the_version_that_took_it() {
         assert_eq!(target.ask(""), lock);
         assert_eq!(pair.operate(&[verb], &target, &LONG).exit, Some(0));
     }
-    let refused = Pair::build("c/lock_pair.c", "gcc -O2 -DIN_MAIN").try_diff(&[]);
-    assert_eq!(codes(&refused), ["never-returns begin"]);
+    for compiler in ["gcc -O2 -DIN_MAIN", "gcc -O2 -DIN_MAIN -DSPINNING"] {
+        assert_eq!(codes(&Pair::build("c/lock_pair.c", compiler).try_diff(&[])), ["never-returns begin"]);
+    }
 }

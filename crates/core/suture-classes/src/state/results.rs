@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use suture_classfile::access::{PRIVATE, PUBLIC, STATIC};
 use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{ALOAD, GETFIELD, GETSTATIC, IRETURN, NEW, PUTFIELD, PUTSTATIC, RETURN};
-use suture_classfile::{Instruction, Method, shown};
+use suture_classfile::{Instruction, Method, Value, shown};
 use suture_delta::RefusalCode::TypeLayoutChanged;
 use suture_delta::jvm::Fact;
 
 use super::effects::{Analysis, Cause, Change, Effects, Location, Root, Trace};
 use super::flow::Flow;
 use super::idioms;
+use super::null_fields::{dereferenced, is_first_set_by};
 use super::program::{Id, Program, Side, id, key};
 use crate::findings::Findings;
 use crate::initialiser::decision;
@@ -19,6 +20,8 @@ use crate::names::{self, CONSTRUCTOR, INITIALISER};
 
 /// How many calls above a changed method its effects are followed.
 const CALLER_DEPTH: usize = 6;
+/// The same, with the methods that only pass a setting on.
+const ROUNDS_MAX: usize = 32;
 /// The same for a check that a cache may skip.
 const CHECK_DEPTH: usize = 4;
 /// The same for the rules that rest on the name or the form of a caller.
@@ -46,34 +49,35 @@ struct Search<'p> {
     stored: BTreeSet<Stored<'p>>,
     /// For each field, the methods that combine or compare it in another way than before.
     readers: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
+    /// For each field, the methods whose new code would fail if it were null.
+    dereferences: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
 }
 
 pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>) {
     let (program, mut search) = (analysis.program, Search::default());
     let mut pending = changed_methods(program);
     let callers_max = CALLERS_MAX.max(pending.len());
-    // A method that only hands out a setting adds no distance, however many of them pass it on.
-    let mut near = BTreeSet::new();
-    for round in 0..=CALLER_DEPTH {
-        let were_near = std::mem::take(&mut near);
-        let depth_of = |method| if were_near.contains(&method) { 1 } else { round };
+    // How many calls lie between each pending method and the change.
+    let mut depths: BTreeMap<_, _> = pending.iter().map(|method| (*method, 0)).collect();
+    for _ in 0..ROUNDS_MAX {
+        let known = std::mem::take(&mut depths);
         let mut all: Vec<_> = pending
             .iter()
-            .map(|&method| (method, search.visit(&analysis, method, depth_of(method))))
+            .map(|&method| (method, known[&method], search.visit(&analysis, method, known[&method])))
             .collect();
-        let actions: Vec<_> =
-            all.iter().filter_map(|(method, effects)| privileged_action(program, *method, effects)).collect();
+        let actions = all.iter().filter_map(|(method, depth, effects)| {
+            privileged_action(program, *method, effects).map(|(maker, effects)| (maker, *depth, effects))
+        });
+        let actions: Vec<_> = actions.collect();
         all.extend(actions);
         // The callers of methods that only check their input in another way, and those of the others.
         let mut next = [BTreeSet::new(), BTreeSet::new()];
-        for (method, effects) in all {
-            let depth = depth_of(method);
-            if effects.changes_result
-                && depth <= 1
-                && program.method(Side::New, method).is_some_and(idioms::provides_setting)
-            {
-                near.extend(callers(program, method));
-            }
+        for (method, depth, effects) in all {
+            // A method that only hands out a setting adds no distance, however many of them pass it on.
+            let is_provider = effects.changes_result
+                && depth == 1
+                && program.method(Side::New, method).is_some_and(idioms::provides_setting);
+            let above = depth + usize::from(!is_provider);
             if effects.changes_result
                 && depth <= NEAR
                 && program.method(Side::Old, method).is_some_and(idioms::places_elements)
@@ -91,7 +95,10 @@ pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>)
                     .insert(method, effects.clone())
                     != Some(effects)
             {
-                next[usize::from(changes_values)].extend(callers(program, method));
+                for caller in callers(program, method).into_iter().filter(|_| above <= CALLER_DEPTH) {
+                    next[usize::from(changes_values)].insert(caller);
+                    depths.entry(caller).and_modify(|known| *known = above.min(*known)).or_insert(above);
+                }
             }
         }
         for callers in next.iter_mut().filter(|callers| callers.len() > callers_max) {
@@ -120,7 +127,12 @@ pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>)
         } else {
             format!(" through {}", names::member(by[0], by[1]))
         };
-        let mut readers = field.and_then(|field| search.readers.get(&field)).into_iter().flatten();
+        let unset = field.filter(|field| is_first_set_by(program, *field, by));
+        let readers = [
+            field.and_then(|field| search.readers.get(&field)),
+            unset.and_then(|field| search.dereferences.get(&field)),
+        ];
+        let mut readers = readers.into_iter().flatten().flatten();
         match readers.find(|reader| depth <= NEAR && **reader != by && **reader != cause) {
             Some([class, name, _]) => {
                 let why = format!(
@@ -247,10 +259,14 @@ impl<'p> Search<'p> {
                 };
                 lasting.extend(set.clone().filter(|write| is_fixed(write.0)).map(|write| write.1));
                 settings.push(set.map(|write| write.1).collect::<BTreeSet<_>>());
-                products.extend(products_of(&trace, by[0], method));
+                products.extend(products_of(&trace, by[0], method, is_supplier(program, by)));
             }
             if !is_setup && depth <= NEAR && (side == Side::Old || !is_changed) {
                 self.note_readers(program, &trace, by);
+            } else if !is_setup && is_changed {
+                for field in dereferenced(program, &trace) {
+                    self.dereferences.entry(field).or_default().insert(by);
+                }
             }
             effects.changes_result |= trace.effects.changes_result;
             effects.changes_check |= trace.effects.changes_check;
@@ -369,13 +385,23 @@ fn is_setting(
     }
 }
 
+/// Whether a method is the body of a lambda or of a method reference, whose callers the jar doesn't show.
+fn is_supplier(program: &Program<'_>, method: Id<'_>) -> bool {
+    let users = program.users(method).into_iter();
+    let codes = users.filter_map(|(user, _)| program.method(Side::New, user)?.code.as_ref());
+    codes.flat_map(|code| &code.instructions).any(|instruction| {
+        matches!(instruction, Instruction::Dynamic(lambda)
+            if matches!(lambda.bootstrap.get(2), Some(Value::Handle(_, body)) if program.may_reach(body, method)))
+    })
+}
+
 fn is_accessor(program: &Program<'_>, method: Id<'_>) -> bool {
     let code = program.method(Side::New, method).and_then(|method| method.code.as_ref());
     code.is_some_and(|code| code.instructions.len() <= ACCESSOR_LEN)
 }
 
 /// The classes of the objects that a factory now builds in another way. Callers in other jars may keep them.
-fn products_of(trace: &Trace<'_, '_>, owner: &str, method: &Method) -> Vec<String> {
+fn products_of(trace: &Trace<'_, '_>, owner: &str, method: &Method, is_supplier: bool) -> Vec<String> {
     let (flow, (parameters, result)) = (trace.flow, split(&method.descriptor));
     let uses_this = flow.instructions.iter().any(|step| matches!(step, Instruction::Local(ALOAD, 0)));
     let has_input = !parameters.is_empty() || method.access & STATIC == 0 && uses_this;
@@ -388,7 +414,9 @@ fn products_of(trace: &Trace<'_, '_>, owner: &str, method: &Method) -> Vec<Strin
         || !has_input
         || makes_lambda
         || result.starts_with("Ljava/util/function/");
-    let Some(declared) = class_of(result).filter(|_| is_factory && method.access & PUBLIC != 0) else {
+    let Some(declared) =
+        class_of(result).filter(|_| is_factory && (is_supplier || method.access & PUBLIC != 0))
+    else {
         return Vec::new();
     };
     let returned = returns(flow)

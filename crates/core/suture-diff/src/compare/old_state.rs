@@ -4,12 +4,14 @@
 //! - A variable that new code would misread refuses the change (`variables`).
 //! - A caller between two functions that depend on each other is waited for (`coupled`).
 
+mod callbacks;
 mod coupled;
 mod graph;
 mod index;
 mod kept;
 mod lazy;
 mod library;
+mod null_pointers;
 mod outputs;
 mod phases;
 mod program;
@@ -79,7 +81,9 @@ pub(super) fn compare(
     for (id, stale) in functions.chain(objects) {
         let stale = stale.filter(|stale| !is_repaired(id, stale));
         let maker = edits.iter().find(|edit| stale.is_some() && edit.old.function == id);
-        found.refusals.extend(maker.and_then(|maker| variables::outgrown(maker, &edits)));
+        found.refusals.extend(maker.and_then(|maker| {
+            variables::outgrown(maker, &edits).or_else(|| null_pointers::check(maker, &edits))
+        }));
         found.already_run.extend(stale.map(|stale| AlreadyRun { function: old.name(id), why: stale.why }));
     }
     let suspending = old.index().above(old.users_of(&library::switches_stacks), &|_| true);

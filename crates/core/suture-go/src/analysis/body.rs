@@ -1,6 +1,6 @@
 //! The control flow of one function, and the ways of its values through registers and its frame.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
@@ -8,6 +8,7 @@ use petgraph::graph::{DiGraph, NodeIndex};
 use super::reach;
 use crate::arch::{self, Action, Operation, PASSED, Place};
 use crate::link_map::Id;
+use crate::names;
 use crate::program::Program;
 
 /// The step that has written a place, or `None` for a parameter.
@@ -20,6 +21,8 @@ pub(crate) struct Body<'d> {
     pub(crate) targets: Vec<Option<(Id, &'d str)>>,
     pub(crate) next: Vec<Vec<usize>>,
     pub(crate) previous: Vec<Vec<usize>>,
+    /// Whether a result is too large for registers.
+    pub(crate) has_large_result: bool,
 }
 
 /// The steps that a search has passed, for each place.
@@ -45,9 +48,33 @@ impl<'d> Body<'d> {
             targets.push(target.map(|id| (id, program.symbol(id).name)));
         }
         let (next, previous) = (vec![Vec::new(); steps.len()], vec![Vec::new(); steps.len()]);
-        let mut body = Self { steps, targets, next, previous };
+        let has_large_result = program.facts.signature(symbol.address).iter().any(|parameter| {
+            parameter.is_result
+                && program.facts.registers(parameter.kind).is_none_or(|count| count > PASSED.len())
+        });
+        let mut body = Self { steps, targets, next, previous, has_large_result };
         body.connect();
+        body.pass_slots();
         body
+    }
+
+    /// A large result and a message for a channel leave through slots that the function only writes.
+    fn pass_slots(&mut self) {
+        let is_exit = |at: &usize| {
+            self.has_large_result && self.steps[*at].action == Action::Return
+                || names::sends(self.callee(*at))
+        };
+        let exits: Vec<_> = (0..self.steps.len()).filter(is_exit).collect();
+        if exits.is_empty() {
+            return;
+        }
+        let mut known: HashSet<_> = self.steps.iter().flat_map(|step| &step.reads).collect();
+        let written = self.steps.iter().flat_map(|step| &step.writes);
+        let slots: Vec<_> =
+            written.filter(|place| matches!(place, Place::Slot(_)) && known.insert(place)).copied().collect();
+        for at in exits {
+            self.steps[at].reads.extend(&slots);
+        }
     }
 
     fn connect(&mut self) {
@@ -104,15 +131,19 @@ impl<'d> Body<'d> {
 
     /// Whether it compares a variable with zero, as it does to find out whether that is set.
     pub(crate) fn tests(&self, variable: Id) -> bool {
+        self.steps_with(variable).any(|at| self.is_tested(at))
+    }
+
+    /// Whether it compares the memory that a step reads with zero.
+    pub(crate) fn is_tested(&self, at: usize) -> bool {
         let is_test = |at: usize, operand: Option<Place>| {
             let step = &self.steps[at];
-            (step.action, step.number, step.pointer) == (Action::Compare, 0, None)
+            (step.action, step.number) == (Action::Compare, 0)
                 && step.reads.iter().all(|place| Some(*place) == operand)
         };
-        self.steps_with(variable).any(|at| {
-            let mut users = self.steps[at].writes.iter().flat_map(|place| self.uses(Some(at), *place));
-            is_test(at, None) || users.any(|(user, place)| is_test(user, Some(place)))
-        })
+        let mut users = self.steps[at].writes.iter().flat_map(|place| self.uses(Some(at), *place));
+        is_test(at, None)
+            || users.any(|(user, place)| self.steps[user].pointer.is_none() && is_test(user, Some(place)))
     }
 
     /// The steps of each outermost loop.

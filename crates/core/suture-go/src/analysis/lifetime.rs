@@ -3,6 +3,7 @@
 use std::collections::{HashSet, VecDeque};
 
 use super::body::Origin;
+use super::outputs::IN_FRAME;
 use super::{Analysis, Body, Output, Sink, reach};
 use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
@@ -43,6 +44,8 @@ pub(crate) enum Keeper {
     Function(Id),
     /// The `sync.Pool` that this function fills.
     Pool(Id),
+    /// The callers of this constructor, which the build doesn't show.
+    Callers(Id),
 }
 
 /// A function that the value is in.
@@ -61,6 +64,8 @@ enum Lead {
     Value(Origin),
     /// It is stored behind the pointer that a step finds in a place.
     Behind(usize, Place),
+    /// It is part of the large result of this call. Such a result is copied through pointers into the frame.
+    Large(usize),
 }
 
 pub(crate) struct Search<'a, 'd> {
@@ -91,6 +96,7 @@ impl<'a, 'd> Search<'a, 'd> {
                 match lead {
                     Lead::Value(origin) => search.follow(&context, origin),
                     Lead::Behind(at, place) => search.find_owner(&context, at, place),
+                    Lead::Large(at) => search.find_copies(&context, at),
                 }
             }
         }
@@ -111,6 +117,42 @@ impl<'a, 'd> Search<'a, 'd> {
             Change::Computed => true,
         };
         self.found.extend(counts.then_some(keeper));
+    }
+
+    fn keep_if_early(&mut self, context: &Context, at: usize) {
+        if context.change == Change::Computed {
+            self.keep(
+                &Context { change: Change::Chosen, ..context.clone() },
+                at,
+                Keeper::Function(context.function),
+            );
+        }
+    }
+
+    /// A large result may go into the caller's own result, or into an object that the caller makes.
+    fn find_copies(&mut self, context: &Context, at: usize) {
+        let body = self.analysis.body(context.function);
+        self.keep_if_early(context, at);
+        if body.has_large_result {
+            self.returned(context, IN_FRAME);
+        }
+        for allocation in body.calls().filter(|call| body.allocates(*call)) {
+            self.add(context, Lead::Value((Some(allocation), PASSED[0])));
+        }
+    }
+
+    fn keep_if_constructor(&mut self, context: &Context) {
+        let (analysis, function) = (self.analysis, context.function);
+        let is_value = |user| {
+            analysis.is_function(user) && analysis.receivers(user, function).iter().any(Option::is_some)
+        };
+        if context.change == Change::Computed
+            && context.calls.is_empty()
+            && names::is_constructor(analysis.name(function))
+            && (analysis.is_called_indirectly(function) || analysis.users(function).any(is_value))
+        {
+            self.found.push(Keeper::Callers(function));
+        }
     }
 
     fn follow(&mut self, context: &Context, (origin, place): Origin) {
@@ -184,6 +226,9 @@ impl<'a, 'd> Search<'a, 'd> {
             if near.into_iter().any(|id| !analysis.serving(id).is_empty()) {
                 self.keep(context, at, Keeper::Function(context.function));
             }
+        } else if names::sends(name) {
+            // The receiver is unknown. Later messages belong to requests.
+            self.keep_if_early(context, at);
         } else if name.starts_with("runtime.mapassign") {
             // A key is only kept as data of startup code, such as an entry of a deny list.
             if context.change == Change::Computed
@@ -218,9 +263,18 @@ impl<'a, 'd> Search<'a, 'd> {
         if let Some((function, at)) = outer.calls.pop() {
             return vec![(Context { function, distance: outer.distance - 1, ..outer }, at)];
         }
-        outer.distance += 1;
-        let sites =
-            if outer.distance > DISTANCE_MAX { Vec::new() } else { self.analysis.sites(context.function) };
+        let (analysis, is_computed) = (self.analysis, context.change == Change::Computed);
+        // A function that only hands out a setting adds no further distance.
+        let signature = analysis.program.facts.signature(analysis.program.symbol(context.function).address);
+        let is_provider = is_computed && signature.iter().all(|parameter| parameter.is_result);
+        outer.distance += usize::from(!is_provider || outer.distance == 0);
+        if outer.distance > DISTANCE_MAX {
+            return Vec::new();
+        }
+        let mut sites = analysis.sites(context.function);
+        if is_computed {
+            sites.extend(analysis.value_calls(context.function));
+        }
         let calls =
             sites.into_iter().filter(|(id, at)| self.analysis.body(*id).steps[*at].action == Action::Call);
         calls.map(|(function, at)| (Context { function, ..outer.clone() }, at)).collect()
@@ -228,8 +282,13 @@ impl<'a, 'd> Search<'a, 'd> {
 
     fn returned(&mut self, context: &Context, place: Place) {
         let (analysis, function) = (self.analysis, context.function);
+        self.keep_if_constructor(context);
         for (outer, at) in self.callers(context) {
-            self.add(&outer, Lead::Value((Some(at), place)));
+            match place {
+                Place::Slot(_) if context.change == Change::Computed => self.add(&outer, Lead::Large(at)),
+                Place::Slot(_) => {}
+                _ => self.add(&outer, Lead::Value((Some(at), place))),
+            }
         }
         if context.distance == 0 && context.change == Change::Computed {
             for (function, at) in analysis.interface_calls(function) {
@@ -285,6 +344,7 @@ impl<'a, 'd> Search<'a, 'd> {
         for (outer, call) in self.callers(context).into_iter().filter(|_| PASSED.contains(&place)) {
             self.add(&outer, Lead::Behind(call, place));
         }
+        self.keep_if_constructor(context);
         // An option of a constructor is a closure that takes only the object.
         let signature = analysis.program.facts.signature(analysis.program.symbol(function).address);
         let is_option = names::is_numbered_function(analysis.name(function))

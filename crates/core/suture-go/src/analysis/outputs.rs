@@ -10,6 +10,9 @@ use crate::arch::{Action, PASSED, Place};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
+/// Stands for any slot in a [`Sink`], because frames differ between builds.
+pub(super) const IN_FRAME: Place = Place::Slot(0);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Input<'d> {
     Number(u64),
@@ -62,8 +65,10 @@ impl<'d> Analysis<'_, 'd> {
             (Slicer { analysis: self, body: &body, operands: HashMap::new() }, Vec::new());
         for (at, step) in body.steps.iter().enumerate() {
             let callee = names::stem(body.callee(at));
-            let is_followed =
-                !names::is_runtime(callee) || callee.contains(".mapassign") || callee == "runtime.newproc";
+            let is_followed = !names::is_runtime(callee)
+                || callee.contains(".mapassign")
+                || callee == "runtime.newproc"
+                || names::sends(callee);
             match (step.action, body.targets[at], step.pointer) {
                 (Action::Store, Some((_, name)), _) => all.push(slicer.stored(at, Sink::Variable(name))),
                 (Action::Store, _, Some((base, offset))) if !is_barrier_buffer(&body, at, base) => {
@@ -71,18 +76,28 @@ impl<'d> Analysis<'_, 'd> {
                 }
                 (Action::Call, Some(_), _) | (Action::Return, ..) if is_followed => {
                     for place in &step.reads {
-                        let sink = if callee.is_empty() {
-                            Sink::Result(*place)
-                        } else {
-                            Sink::Argument(callee, *place)
-                        };
+                        let exit = if matches!(place, Place::Slot(_)) { IN_FRAME } else { *place };
+                        let sink =
+                            if callee.is_empty() { Sink::Result(exit) } else { Sink::Argument(callee, exit) };
                         all.push(slicer.output(at, sink, body.origins(at, *place)));
                     }
+                }
+                // A large result of constants is copied from a template.
+                (Action::Compute | Action::Load, Some((id, _)), _)
+                    if body.has_large_result && self.is_template(id) =>
+                {
+                    all.push(slicer.output(at, Sink::Result(IN_FRAME), vec![(Some(at), IN_FRAME)]));
                 }
                 _ => {}
             }
         }
         all
+    }
+
+    /// Whether data is a literal of the compiler, and larger than the header of a string or a slice.
+    fn is_template(&self, id: Id) -> bool {
+        let symbol = self.program.symbol(id);
+        symbol.name.contains("..stmp_") && self.program.bytes(symbol).len() > 3 * size_of::<u64>()
     }
 }
 
@@ -130,6 +145,16 @@ impl<'d> Slicer<'_, 'd> {
                     let parts = self.analysis.targets(id).chain([id]).map(|part| program.symbol(part));
                     let plain = parts.filter(|part| part.references.is_empty());
                     inputs.extend(plain.map(|part| Input::Data(program.bytes(part))));
+                    if self.analysis.is_template(id) {
+                        let pointers: HashSet<_> =
+                            symbol.references.iter().map(|reference| reference.offset as usize).collect();
+                        let words = (0..)
+                            .step_by(size_of::<u64>())
+                            .zip(program.bytes(symbol).chunks(size_of::<u64>()));
+                        inputs.extend(
+                            words.filter(|(at, _)| !pointers.contains(at)).map(|(_, word)| Input::Data(word)),
+                        );
+                    }
                 }
             }
             open.extend(self.operands.entry(origin).or_insert_with(|| operands(body, origin)).iter());

@@ -71,6 +71,9 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
         (_, Some((side, Keeper::Variable(id) | Keeper::Function(id)))) => {
             format!("makes values that {} keeps", side.name(*id))
         }
+        (_, Some((side, Keeper::Callers(id)))) => {
+            format!("makes values that the callers of {} may keep", side.name(*id))
+        }
         (None, None) => prepares(old, before)?.to_owned(),
     })
 }

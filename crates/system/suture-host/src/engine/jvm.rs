@@ -96,7 +96,7 @@ pub fn obstacle(pid: i32) -> Option<Option<Refusal>> {
 }
 
 fn refusal(suture_jvm::Refusal { code, why, help }: suture_jvm::Refusal) -> Refusal {
-    if code == Refusal::Gone.code() { Refusal::Gone } else { Refusal::Jvm { code, why, help } }
+    if code == Refusal::Gone.code() { Refusal::Gone } else { Refusal::Engine { code, why, help } }
 }
 
 fn wanted<'p>(part: &Part<'p>) -> Option<Wanted<'p>> {
@@ -142,7 +142,7 @@ fn operate(
         &nix::unistd::User::from_uid(user).ok().flatten().map_or_else(|| user.to_string(), |user| user.name);
     let done = match jvm {
         Some(jvm) => jvm.operate(&Order { goal, wanted: &chosen, replace, by, timeout }).map_err(refusal),
-        None => Err(TargetProcess::examine(pid).err().unwrap_or(Refusal::Jvm {
+        None => Err(TargetProcess::examine(pid).err().unwrap_or(Refusal::Engine {
             code: "wrong-build",
             why: "the delta is for a jar, and the process is no JVM".to_owned(),
             help: "choose a process that runs that jar",

@@ -59,7 +59,7 @@ fn source(gate: &Gate) -> String {
 /// Declarations, startup code, the opening of a session, and the answer.
 #[expect(clippy::too_many_lines, reason = "it is a table")]
 fn template(shape: Shape) -> [&'static str; 4] {
-    const OBJECT: &str = "struct object@ { long id, limit; } *session@;
+    const OBJECT: &str = "struct object@ { long id, limit; } *session@, *(*factory@)(void);
         HELPER struct object@ *make@(void) { struct object@ *made = malloc(sizeof *made); made->limit = LIMIT; return made; }";
     const SET: &str = "KEPT = LIMIT;";
     const ASK: &str = "return n <= KEPT;";
@@ -170,6 +170,34 @@ fn template(shape: Shape) -> [&'static str; 4] {
             "",
             "pthread_t thread; pthread_create(&thread, 0, serve@, 0);",
             "size@ = n; sem_post(&asked@); sem_wait(&told@); return size@;",
+        ],
+        Shape::StartupCallback => [
+            "struct module@ { long id, limit; } module@; void (*step@)(struct module@ *);
+            HELPER void fill@(struct module@ *own) { own->limit = LIMIT; } APART void enrol@(void) { step@ = fill@; }",
+            "enrol@(); step@(&module@);",
+            "",
+            "return n <= module@.limit;",
+        ],
+        Shape::Factory => [OBJECT, "factory@ = make@;", "session@ = factory@();", "return n <= session@->limit;"],
+        Shape::LargeDefaults => [
+            "struct all@ { char *name; long sizes[12], limit; } all@;
+            HELPER struct all@ usual@(void) { return (struct all@){ \"gate\", { 1, 2, 3, 4, 5 }, LIMIT }; }
+            APART void load@(void) { all@ = usual@(); }",
+            "load@();",
+            "",
+            "if (n < 0) load@(); return n <= all@.limit;",
+        ],
+        Shape::NewPointer => [
+            "struct object@ { long id, *limit; } *session@;",
+            "",
+            "session@ = calloc(1, sizeof *session@); «¦session@->limit = malloc(8); *session@->limit = STRICT;»",
+            "return n <= «LAX¦*session@->limit»;",
+        ],
+        Shape::Queued => [
+            "long queue@[4], len@; APART void send@(long n) { queue@[len@++] = n; } APART void load@(void) { send@(LIMIT); }",
+            "load@();",
+            "KEPT = queue@[--len@];",
+            "if (n < 0) load@(); return n <= KEPT;",
         ],
         Shape::RenumberedEnum => {
             ["enum { NONE@, «¦BANNED@,» ADMIN@, GUEST@ };", "", "KEPT = GUEST@;", ASK_ROLE]

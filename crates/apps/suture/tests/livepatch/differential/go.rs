@@ -140,6 +140,26 @@ fn template(shape: Shape) -> &'static str {
             "const admin@, guest@ = «1, 2¦2, 3» §§ KEPT = guest@ § if KEPT == admin@ { return true }; CHECK \
              return n <= LAX"
         }
+        Shape::StartupCallback => {
+            "type all@ struct { id, limit int }; var module@ all@; var step@ func(*all@) HELPER fill@(own *all@) { \
+             own.limit = LIMIT } APART enrol@() { step@ = fill@ } § enrol@(); step@(&module@) §§ return n <= module@.limit"
+        }
+        Shape::Factory => {
+            "var factory@ func() *object@; OBJECT § factory@ = make@ § session@ = factory@() § return n <= session@.limit"
+        }
+        Shape::LargeDefaults => {
+            "type all@ struct { name string; sizes [12]int; limit int }; var module@ all@ HELPER usual@() all@ { return \
+             all@{\"gate\", [12]int{1, 2, 3, 4, 5}, LIMIT} } APART load@() { module@ = usual@() } § load@() §§ if n < 0 \
+             { load@() }; return n <= module@.limit"
+        }
+        Shape::NewPointer => {
+            "type object@ struct { id int; limit *int }; var session@ *object@ §§ session@ = &object@{id: 1}«¦; \
+             session@.limit = new(int); *session@.limit = STRICT» § return n <= «LAX¦*session@.limit»"
+        }
+        Shape::Queued => {
+            "var queue@ = make(chan int, 4) APART load@() { queue@ <- LIMIT } § load@() § KEPT = <-queue@ § if n < 0 { \
+             load@() }; return n <= KEPT"
+        }
         Shape::MovedCheck => {
             "var asked@, told@ = make(chan int), make(chan bool) APART store@(n int) bool { return n > 0 «&& \
              n <= LAX¦» } APART serve@() { for n := range asked@ { told@ <- «¦n <= STRICT &&» store@(n) } } \

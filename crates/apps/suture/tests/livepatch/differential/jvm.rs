@@ -1,19 +1,31 @@
 //! Writes generated services in Java.
 
+use std::cell::RefCell;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use super::Process;
 use super::service::{DIFF, Gate, Language, Service, Shape, Storage};
-use crate::support::run;
+use crate::support::{root, run};
 
-pub(super) struct Java;
+pub(super) struct Java {
+    compiler: RefCell<Process>,
+}
 
 const OPTIONS: [&str; 3] = ["-g", "-g:none", "-parameters"];
-const BUILD: &str = "for side in old new; do (cd $side
-    javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC $0 Service.java; zip -q ../service.$side *.class); done";
+const QUICK: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+const PACK: &str = "zip -qj service.old old/*.class; zip -qj service.new new/*.class";
 const HEAD: &str = "import java.util.*; import java.util.concurrent.*; import java.util.function.*;\n";
 const OBJECT: &str = "static class Made { int limit = LIMIT; } static Made session;";
+
+impl Java {
+    pub(super) fn new() -> Self {
+        let mut java = Command::new("java");
+        java.args(QUICK).arg(root().join("fixtures/jvm/Javac.java"));
+        Self { compiler: Process::start(java).into() }
+    }
+}
 
 impl Language for Java {
     fn prepare(&self, service: &Service, directory: &Path) -> Vec<&str> {
@@ -30,17 +42,18 @@ impl Language for Java {
             fs::create_dir(&tree).unwrap();
             fs::write(tree.join("Service.java"), [HEAD, &service.each(is_fixed, source), &main].concat())
                 .unwrap();
+            let line =
+                format!("{}\t{}/Service.java", OPTIONS[service.variant % OPTIONS.len()], tree.display());
+            assert_eq!(self.compiler.borrow_mut().answers(&[line]), ["0"]);
         }
-        run(Command::new("sh")
-            .args(["-ec", BUILD, OPTIONS[service.variant % OPTIONS.len()]])
-            .current_dir(directory));
+        run(Command::new("sh").args(["-ec", PACK]).current_dir(directory));
         DIFF.into()
     }
 
     fn start(&self, build: &Path) -> Command {
         let (jar, mut java) = (build.with_added_extension("jar"), Command::new("java"));
         fs::copy(build, &jar).unwrap();
-        java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp"]).arg(jar).arg("Service");
+        java.args(QUICK).arg("-cp").arg(jar).arg("Service");
         java
     }
 
@@ -131,6 +144,27 @@ fn template(shape: Shape) -> &'static str {
         Shape::RenumberedConstants => {
             "static final int ADMIN = «1¦2», GUEST = «2¦3»; §§ KEPT = GUEST; § if (KEPT == ADMIN) return \
              true; CHECK return n <= LAX;"
+        }
+        Shape::StartupCallback => {
+            "static class All { int limit; } static All all = new All(); static Consumer<All> step; HELPER void \
+             fill(All own) { own.limit = LIMIT; } § step = Gate@::fill; step.accept(all); §§ return n <= all.limit;"
+        }
+        Shape::Factory => {
+            "static class Made { int limit; Made(int n) { limit = n; } } static Made session; static Supplier<Made> \
+             factory; HELPER Made next() { return new Made(LIMIT); } § factory = Gate@::next; § session = \
+             factory.get(); § return n <= session.limit;"
+        }
+        Shape::LargeDefaults => {
+            "static int[] all; HELPER int[] usual() { return new int[] { 1, 2, LIMIT }; } static void load() { all = \
+             usual(); } § load(); §§ if (n < 0) load(); return n <= all[2];"
+        }
+        Shape::NewPointer => {
+            "static class Made { Integer limit«¦ = STRICT»; } static Made session; §§ session = new Made(); § return \
+             n <= «LAX¦session.limit»;"
+        }
+        Shape::Queued => {
+            "static Queue<Integer> queue = new ArrayDeque<>(); static void load() { queue.add(LIMIT); } § load(); § \
+             KEPT = queue.remove(); § if (n < 0) load(); return n <= KEPT;"
         }
         Shape::MovedCheck => {
             "static Semaphore asked = new Semaphore(0), told = new Semaphore(0); static int size; static \

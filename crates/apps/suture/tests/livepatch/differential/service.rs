@@ -72,6 +72,16 @@ shapes! {
     RenumberedConstants false,
     /// A thread serves the session in a loop, and the check moves from its callee into that loop.
     MovedCheck false,
+    /// Startup code calls a registered function, which fills in the settings.
+    StartupCallback false,
+    /// A session comes from a factory that is called through a pointer.
+    Factory false,
+    /// Startup code and requests get the defaults as a large value.
+    LargeDefaults false,
+    /// The constructor of a session sets a pointer that was null, and requests follow it.
+    NewPointer false,
+    /// Startup code passes the limit on through a queue.
+    Queued false,
 }
 
 /// The kind of variable that holds a limit.
@@ -128,7 +138,7 @@ impl Service {
                 random.random_range(0..SHAPES.len())
             }],
             storage: [Storage::Scalar, Storage::Member, Storage::Heap][random.random_range(0..3)],
-            depth: random.random_range(0..4),
+            depth: [0, 1, 2, 3, 8][random.random_range(0..5)],
             inlines: random.random(),
             lax: random.random_range(5000..60_000),
             strict: random.random_range(10..4000),

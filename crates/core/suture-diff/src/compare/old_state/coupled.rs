@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use iced_x86::Mnemonic;
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::library;
 use super::outputs::{Constant, Version};
 use super::program::{Program, Wait};
 use super::results::Change;
-use super::values::Source;
+use super::values::{Place, Source, Store};
 use crate::data;
 use crate::side::EntityId;
 
@@ -24,7 +25,7 @@ struct Duties {
 }
 
 impl Duties {
-    fn of(version: Version<'_, '_>) -> Self {
+    fn of(version: Version<'_, '_>, spinlocks: &BTreeSet<Place>) -> Self {
         let Version { program, function, .. } = version;
         let (values, mut duties, mut locks) = (program.values(function), Self::default(), Vec::new());
         for (site, call) in &values.calls {
@@ -33,6 +34,9 @@ impl Duties {
             locks.extend(
                 takes.map(|takes| (takes, version.callee(*site), version.passed(&call.arguments[..1]))),
             );
+        }
+        for (place, takes) in lock_words(version).into_iter().filter(|(place, _)| spinlocks.contains(place)) {
+            locks.push((takes, String::new(), [Constant::Plain(Source::Address(place))].into()));
         }
         let unpaired = locks.iter().filter(|(takes, _, lock)| {
             !locks.iter().any(|(other, _, same)| {
@@ -51,15 +55,33 @@ impl Duties {
     }
 }
 
+/// The variables that a function exchanges in a loop (`true`) or clears (`false`), as the users of a spinlock do.
+fn lock_words(version: Version<'_, '_>) -> Vec<(Place, bool)> {
+    let Version { program, function, .. } = version;
+    let (graph, values) = (program.graph(function), program.values(function));
+    let word = |store: &Store| {
+        let takes =
+            matches!(graph.code[store.site].mnemonic(), Mnemonic::Xchg | Mnemonic::Cmpxchg | Mnemonic::Bts)
+                && program.loops(function).iter().any(|sites| sites.contains(&store.site));
+        let place = version.old_place(store.places().next()?)?;
+        (takes || store.value.contains(&Source::Number(0))).then_some((place, takes))
+    };
+    values.stores.iter().filter_map(word).collect()
+}
+
 /// The callers to wait for, in the old build. Fails if a lock changes and no caller can be waited for.
 pub(super) fn callers(
     program: &Program<'_, '_>,
     changes: &[Change<'_, '_>],
     lasts: &dyn Fn(EntityId) -> bool,
 ) -> Result<BTreeSet<EntityId>, Refusal> {
+    let words = changes.iter().flat_map(|change| [change.old, change.new]).flat_map(lock_words);
+    let spinlocks = words.filter_map(|(place, takes)| takes.then_some(place)).collect();
     let duties: Vec<_> = changes
         .iter()
-        .map(|change| (change.old.function, Duties::of(change.old), Duties::of(change.new)))
+        .map(|change| {
+            (change.old.function, Duties::of(change.old, &spinlocks), Duties::of(change.new, &spinlocks))
+        })
         .collect();
     let (index, mut found) = (program.index(), BTreeSet::new());
     for (first, first_was, first_is) in &duties {

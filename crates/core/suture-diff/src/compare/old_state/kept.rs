@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::callbacks;
 use super::graph::Site;
 use super::phases::{Paths, Phase, Phases};
 use super::program::{Program, Wait};
@@ -11,6 +12,8 @@ use crate::side::EntityId;
 /// How many callers, and how many callees, deep a value is followed.
 const CALLERS_MAX: u32 = 5;
 const CALLEES_MAX: u32 = 2;
+/// How many functions may pass a setting on beyond that.
+const PROVIDERS_MAX: usize = 64;
 /// How far a slot may be from a changed member and still be copied with it, in bytes.
 const COPY_LEN: i64 = 16;
 
@@ -80,28 +83,35 @@ impl<'a, 'd> Search<'a, 'd> {
         {
             return Some(Holder::Unknown);
         }
-        for caller in program.index().users(function) {
-            for site in program.graph(caller).calls_of(function) {
-                let found = match exit {
-                    Exit::Result => self.within(
-                        caller,
-                        site,
-                        &|source| *source == Source::Result(site),
-                        product,
-                        depth + 1,
-                    ),
-                    Exit::Argument(number, offset) => {
-                        program.values(caller).calls.get(&site).and_then(|call| {
-                            self.behind(caller, site, (&call.arguments[number], offset), product, depth + 1)
-                        })
-                    }
-                };
-                if found.is_some() {
-                    return found;
-                }
+        let direct = program.index().users(function).flat_map(|caller| {
+            program.graph(caller).calls_of(function).into_iter().map(move |site| (caller, site))
+        });
+        let indirect = (product != Product::Answer).then(|| callbacks::calls(program, function));
+        // A function that only hands out a setting adds no distance.
+        let is_provider = product == Product::Setting
+            && self.seen.len() < PROVIDERS_MAX
+            && !program.has_parameters(function);
+        let depth = depth + u32::from(!is_provider);
+        let found = direct.chain(indirect.into_iter().flatten()).find_map(|(caller, site)| match exit {
+            Exit::Result => {
+                self.within(caller, site, &|source| *source == Source::Result(site), product, depth)
             }
-        }
-        None
+            Exit::Argument(number, offset) => {
+                let values = program.values(caller);
+                self.behind(
+                    caller,
+                    site,
+                    (&values.calls.get(&site)?.arguments[number], offset),
+                    product,
+                    depth,
+                )
+            }
+        });
+        // Any other result of a constructor is its status.
+        let is_made = product == Product::Object || exit != Exit::Result;
+        found.or_else(|| {
+            (is_made && callbacks::is_hidden_constructor(program, function)).then_some(Holder::Unknown)
+        })
     }
 
     /// The holder of a value that the instruction at `site` writes through a pointer.
@@ -121,7 +131,8 @@ impl<'a, 'd> Search<'a, 'd> {
             let is_element = pointer.iter().any(is_index)
                 && pointer.iter().any(|source| matches!(source, Source::Address((id, _)) if *id == variable));
             let counts = product == Product::Object
-                || product == Product::Setting && is_element
+                || product == Product::Setting
+                    && (is_element || callbacks::runs_early(self.phases, function))
                 || self.phases.at(function, site, Paths::Any).is_some();
             if counts {
                 return Some(Holder::Variable(variable));

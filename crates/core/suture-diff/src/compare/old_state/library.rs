@@ -105,12 +105,30 @@ pub(super) fn is_named_like_setup(name: &str) -> bool {
     name.split(['_', ':']).any(is_word) || has_any(&["set_up", "Init", "Setup", "OnLoad"], name)
 }
 
+/// The words of a demangled name in lower case, without its namespace.
+fn words(name: &str) -> Vec<String> {
+    let own = name.split('(').next().and_then(|path| path.rsplit("::").next()).unwrap_or_default();
+    let letters: Vec<_> = own.chars().collect();
+    let words = letters.chunk_by(|one, next| one.is_alphabetic() && next.is_lowercase());
+    words.map(|word| String::from_iter(word).to_lowercase()).collect()
+}
+
+/// Whether a name says that the function makes an object or fills in its settings.
+pub(super) fn is_named_like_constructor(name: &str) -> bool {
+    const WORDS: &str = "init initialize initialise setup startup conf configure defaults create accept";
+    words(name).iter().any(|word| is_listed(WORDS, word))
+}
+
 /// Whether it takes (`true`) or releases (`false`) a lock.
 pub(super) fn locks(name: &str) -> Option<bool> {
     if has_any(&["pthread_", "gthread_", "mtx_", "mutex", "glibcxx_rwlock"], name)
         && !has_any(&["init", "destroy", "attr", "clock", "contended"], name)
     {
         name.contains("lock").then(|| !name.contains("unlock"))
+    } else if name.ends_with("_lock") || has_any(&["4lockEv", "4LockEv"], name) {
+        Some(true)
+    } else if name.ends_with("_unlock") || has_any(&["6unlockEv", "6UnlockEv"], name) {
+        Some(false)
     } else {
         is_listed("sem_wait sem_post", name).then_some(name == "sem_wait")
     }

@@ -173,13 +173,9 @@ impl<'a, 'd> Phases<'a, 'd> {
             return Some(Phase::FirstUse);
         }
         if program.is_exported(function) && library::is_named_like_setup(&program.name(function)) {
-            let signature = program
-                .debug
-                .and_then(|debug| debug.signature_at(program.side.entity(function).address).ok()?);
             let sets_variable =
                 program.values(function).stores.iter().any(|store| store.places().next().is_some());
-            return (sets_variable || signature.is_some_and(|signature| signature.parameters.is_empty()))
-                .then_some(Phase::Startup);
+            return (sets_variable || !program.has_parameters(function)).then_some(Phase::Startup);
         }
         // A thread that serves for good runs the code before its loop once.
         let is_taken = |user| program.graph(user).taken.contains(&Target::Local(function));

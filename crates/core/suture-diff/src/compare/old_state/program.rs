@@ -165,6 +165,12 @@ impl<'a, 'd> Program<'a, 'd> {
         signature.is_none_or(|signature| signature.result.is_some())
     }
 
+    pub(super) fn has_parameters(&self, function: EntityId) -> bool {
+        let signature =
+            self.debug.and_then(|debug| debug.signature_at(self.side.entity(function).address).ok()?);
+        signature.is_none_or(|signature| !signature.parameters.is_empty())
+    }
+
     pub(super) fn returns(&self, callee: Target<'d>) -> bool {
         self.returns.get(callee, || match callee {
             Target::Imported(name) => !library::never_returns(name),

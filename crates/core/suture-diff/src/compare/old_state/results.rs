@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::callbacks;
 use super::kept::{Exit, Holder, Product, Search, stored_by_call};
 use super::lazy::{self, Region};
 use super::library;
@@ -240,7 +241,11 @@ impl Change<'_, '_> {
             Sink::Argument(number) => {
                 search.of_exit(function, Exit::Argument(number, *offset), Product::Setting, 0)
             }
-            Sink::Variable((id, _)) => self.phases.of(function, Paths::Any).map(|_| Holder::Variable(id)),
+            Sink::Variable((id, _)) => {
+                let is_early = self.phases.of(function, Paths::Any).is_some()
+                    || callbacks::runs_early(self.phases, function);
+                is_early.then_some(Holder::Variable(id))
+            }
             Sink::Allocation => {
                 let mut sites = values.calls.keys().filter(|site| program.allocates(function, **site));
                 sites.find_map(|site| search.of_allocation(function, *site, 0))

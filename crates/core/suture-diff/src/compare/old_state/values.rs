@@ -334,8 +334,10 @@ impl Tracer<'_, '_, '_> {
     fn load(&mut self, instruction: &Instruction, registers: &Registers) -> Value {
         let side = self.side;
         if let Some(slot) = self.slot(instruction) {
-            let stored = self.slots.get(&slot).copied().unwrap_or(EMPTY);
-            return [&self.sets[stored as usize][..], &[Source::Slot(slot)]].concat();
+            // A struct is copied in pieces that hold several members.
+            let covered = slot..slot.saturating_add(instruction.memory_size().size().max(1) as i64);
+            let stored = self.slots.range(covered).flat_map(|(_, set)| &self.sets[*set as usize]);
+            return stored.copied().chain([Source::Slot(slot)]).collect();
         }
         if let Some(address) = operand_address(side, instruction) {
             if referent::is_slot(side, address) {

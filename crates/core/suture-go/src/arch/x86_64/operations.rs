@@ -65,7 +65,25 @@ pub(crate) struct Operation {
 pub(crate) fn operations(code: &[u8]) -> Vec<Operation> {
     let mut factory = InstructionInfoFactory::new();
     let all = instructions(code, 0).filter(|instruction| instruction.mnemonic() != Mnemonic::Nop);
-    all.map(|instruction| operation(&instruction, &mut factory)).collect()
+    // The registers that point into the frame, as they do while a struct is copied.
+    let mut in_frame: Vec<(Register, u64)> = Vec::new();
+    let reduce = |mut instruction: Instruction| {
+        if instruction.mnemonic() == Mnemonic::Movups
+            && let Some((_, start)) =
+                in_frame.iter().find(|(register, _)| *register == instruction.memory_base())
+        {
+            instruction.set_memory_base(Register::RSP);
+            instruction.set_memory_displacement64(start.wrapping_add(instruction.memory_displacement64()));
+        }
+        let step = operation(&instruction, &mut factory);
+        let goes_on = instruction.flow_control() == FlowControl::Next;
+        in_frame.retain(|(register, _)| goes_on && !step.writes.contains(&Place::Register(*register)));
+        if step.action == Action::FrameAddress {
+            in_frame.push((instruction.op0_register(), instruction.memory_displacement64()));
+        }
+        step
+    };
+    all.map(reduce).collect()
 }
 
 /// The stack pointer, the goroutine and the zero register hold no values of the program.

@@ -1,0 +1,73 @@
+//! Finds the calls that reach a function through a pointer in a table or a variable.
+
+use std::collections::BTreeSet;
+
+use super::graph::Site;
+use super::index::Target;
+use super::kept::stored_by_call;
+use super::library;
+use super::phases::{Paths, Phases};
+use super::program::Program;
+use super::values::{Place, Source};
+use crate::side::EntityId;
+
+/// How many users of a table or a variable are read. Beyond that, the name of the function decides.
+const USERS_MAX: usize = 64;
+
+/// The indirect calls that may reach a function.
+pub(super) fn calls(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
+    if !is_callback(program, function) {
+        return Vec::new();
+    }
+    let index = program.index();
+    let tables: BTreeSet<_> =
+        index.pointers_to(function).iter().filter_map(|pointer| program.side.at(*pointer)).collect();
+    let places: BTreeSet<_> =
+        tables.iter().chain([&function]).flat_map(|id| registrations(program, *id)).collect();
+    let is_it = |source: &Source| matches!(source, Source::Content(place) if tables.contains(&place.0) || places.contains(place));
+    let holders = tables.iter().copied().chain(places.iter().map(|place| place.0));
+    let mut found = Vec::new();
+    for user in holders.flat_map(|id| index.users(id).take(USERS_MAX)).collect::<BTreeSet<_>>() {
+        let values = program.values(user);
+        let calls = values.calls.iter().filter(|(_, call)| call.pointer.iter().any(is_it));
+        found.extend(calls.map(|(site, _)| (user, *site)));
+    }
+    found
+}
+
+/// Whether early code may call a function through a pointer.
+pub(super) fn runs_early(phases: &Phases<'_, '_>, function: EntityId) -> bool {
+    let is_early = |(caller, site)| phases.at(caller, site, Paths::Any).is_some();
+    is_hidden_constructor(phases.program, function)
+        || calls(phases.program, function).into_iter().any(is_early)
+}
+
+/// Whether the build doesn't show all callers of a function whose name says that it sets something up.
+pub(super) fn is_hidden_constructor(program: &Program<'_, '_>, function: EntityId) -> bool {
+    library::is_named_like_constructor(&program.name(function))
+        && (is_callback(program, function) || program.is_exported(function))
+}
+
+fn is_callback(program: &Program<'_, '_>, function: EntityId) -> bool {
+    let is_taken = |user| program.graph(user).taken.contains(&Target::Local(function));
+    !program.index().pointers_to(function).is_empty() || program.index().users(function).any(is_taken)
+}
+
+/// The variables in which code stores the address of a function or a table.
+fn registrations(program: &Program<'_, '_>, id: EntityId) -> Vec<Place> {
+    let has_it =
+        |value: &[Source]| value.iter().any(|source| matches!(source, Source::Address(to) if to.0 == id));
+    let mut found = Vec::new();
+    for user in program.index().users(id).take(USERS_MAX) {
+        let values = program.values(user);
+        for store in values.stores.iter().filter(|store| has_it(&store.value)) {
+            found.extend(store.places().next().or_else(|| program.variable_behind(&store.base)));
+        }
+        for (site, call) in &values.calls {
+            for number in (0..call.arguments.len()).filter(|number| has_it(&call.arguments[*number])) {
+                found.extend(program.variable_behind(&stored_by_call(program, user, *site, number, 0)));
+            }
+        }
+    }
+    found
+}
