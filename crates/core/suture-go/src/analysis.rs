@@ -3,6 +3,7 @@
 //! Only the functions near a change are decoded, each once.
 
 mod body;
+mod fields;
 mod lifetime;
 mod outputs;
 mod startup;
@@ -17,6 +18,7 @@ use crate::link_map::{Id, Kind};
 use crate::names;
 use crate::program::Program;
 pub(crate) use body::Body;
+pub(crate) use fields::Field;
 pub(crate) use lifetime::{Change, Keeper, Search};
 pub(crate) use outputs::{Input, Output, Sink};
 pub(crate) use startup::Root;

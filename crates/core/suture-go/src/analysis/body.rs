@@ -246,6 +246,12 @@ fn describe_call(program: &Program<'_, '_>, callee: Option<Id>, step: &mut Opera
 
 /// The registers with the parameters of a function, or with its results that are no errors.
 fn passed(program: &Program<'_, '_>, function: Id, is_result: bool) -> Vec<Place> {
+    let all = typed_registers(program, function, is_result).into_iter();
+    all.filter(|(_, kind)| !is_result || *kind != "error").map(|(place, _)| place).collect()
+}
+
+/// The registers with the parameters or the results of a function, each with the type that it is a part of.
+pub(super) fn typed_registers<'p>(program: &'p Program<'_, '_>, function: Id, is_result: bool) -> Vec<(Place, &'p str)> {
     let symbol = program.symbol(function);
     let signature = program.facts.signature(symbol.address);
     let (mut free, mut places) = (&PASSED[..], Vec::new());
@@ -258,7 +264,7 @@ fn passed(program: &Program<'_, '_>, function: Id, is_result: bool) -> Vec<Place
         if let Some((taken, rest)) =
             program.facts.registers(kind).and_then(|count| free.split_at_checked(count))
         {
-            places.extend(taken.iter().filter(|_| !is_result || kind != "error"));
+            places.extend(taken.iter().map(|place| (*place, kind)));
             free = rest;
         }
     }
@@ -267,7 +273,7 @@ fn passed(program: &Program<'_, '_>, function: Id, is_result: bool) -> Vec<Place
         && signature.iter().all(|parameter| !parameter.is_result)
         && program.facts.is_inlined(symbol.address)
     {
-        places.extend(&PASSED[..2]);
+        places.extend(PASSED[..2].iter().map(|place| (*place, "")));
     }
     places
 }
