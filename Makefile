@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-all test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties differential rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-all test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties differential rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes recipes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -190,6 +190,9 @@ go-fixes: ## tries security fixes of Go modules: do they go live by `suture buil
 
 jvm-fixes: setup ## tries security fixes of jars: do they go live by `suture build --to` (a quarter of an hour); ONLY="netty tomcat"
 	@programs=$$(scripts/build suture suture-bench); $$programs/suture-bench --suture $$programs/suture jvm-fixes --directory $(CACHE)/jvm-fixes $(ONLY)
+
+recipes: setup ## runs the probe of each shipped recipe on a vulnerable release (twenty minutes); ONLY="nats-server log4j-core"
+	@scripts/check-recipes $$(scripts/build suture)/suture $(CACHE)/recipes $(ONLY)
 
 kernels: ## patches services on the oldest and the newest kernel of the Debian archives, and under their restrictions (some minutes)
 	$(CARGO) build --quiet --release --package suture

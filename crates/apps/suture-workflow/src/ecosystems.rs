@@ -11,11 +11,12 @@ mod maven;
 use std::cmp::Ordering;
 use std::path::Path;
 
+use suture_advisory::incoming::FixLocation;
 use suture_advisory::incoming::compare;
 use suture_builder::{BuildError, Origins};
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::Failure;
-use suture_host::pipeline::Subject;
+use suture_host::pipeline::{ProjectFix, Subject};
 use suture_proposal::advisories::{Advisories, Matches};
 
 use self::debian::Archives;
@@ -65,6 +66,16 @@ pub(crate) trait Registry: Sync {
 
     /// The program and the fix for the build pipeline.
     fn request(&self, job: &Job<'_>) -> Result<Subject, Failure>;
+
+    /// The request to port single fixes, each named with its component. Only a JVM can be a witness.
+    fn port(
+        &self,
+        job: &Job<'_>,
+        fixes: Vec<(String, FixLocation)>,
+        _witnesses: Vec<i32>,
+    ) -> Result<Subject, Failure> {
+        job.project_with(ProjectFix::Advised(fixes)).map(Subject::Project)
+    }
 
     /// The published source change, for a fix of which the pipeline has no diff.
     fn source_change(&self, job: &Job<'_>) -> Result<Vec<u8>, BuildError> {

@@ -252,7 +252,14 @@ impl Request<'_> {
         {
             match obstacle(target, step, self.supply).or(grouped.clone()) {
                 Some(why) => merge(&mut finding.fates, step.all(&Fate::Open(why))),
-                None => tried.extend(step.holes.clone()),
+                None => {
+                    for id in &step.holes {
+                        match step.needs_restart(id) {
+                            Some(why) => merge(&mut finding.fates, [(id.clone(), Fate::Open(why))].into()),
+                            None => tried.extend([id.clone()]),
+                        }
+                    }
+                }
             }
         }
         finding.fates.retain(|id, _| !tried.contains(id));

@@ -10,11 +10,13 @@
 //! results: they need root and run other people's code, and the keys stay here.
 #![forbid(unsafe_code)]
 
+pub mod check;
 pub mod connection;
 mod ecosystems;
 pub mod fix;
 mod machine;
 pub mod patches;
+mod recipes;
 pub mod scan;
 mod supply;
 pub mod team;

@@ -2,6 +2,7 @@
 
 mod evidence;
 pub(crate) mod make;
+mod ports;
 pub(crate) mod rehearse;
 
 pub use crate::supply::{AdvisoryOrigin, Supply};

@@ -103,6 +103,9 @@ impl Scanner {
         let components = subjects.values().flat_map(|subject| &subject.components).copied();
         let mut feeds = Feeds::read(components, supply, data, voice);
         let mut scan = Scan { sources: feeds.sources(), gaps: feeds.unreadable.clone(), ..Scan::default() };
+        let (recipes, unusable) = crate::recipes::all(supply);
+        feeds.advisories.recipes = recipes;
+        scan.gaps.extend(unusable);
         let mut updates = Updates::default();
         for (key, Subject { file, release, components, mut gaps }) in subjects {
             let mut findings = Vec::new();

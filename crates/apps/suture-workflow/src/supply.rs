@@ -21,6 +21,8 @@ pub struct Supply {
     pub cache: PathBuf,
     /// Whether a package is built even if its update is another upstream release.
     pub new_releases: bool,
+    /// Whether the shipped recipes are left out.
+    pub own_recipes_only: bool,
 }
 
 /// Where advisories come from.

@@ -8,6 +8,7 @@ mod build;
 mod bundle;
 pub(crate) mod case;
 pub(crate) mod channel;
+mod check_recipe;
 pub(crate) mod connection;
 mod dossier;
 pub(crate) mod drill;
@@ -40,6 +41,7 @@ pub(crate) use build::BuildArgs;
 pub(crate) use bundle::{
     BundleArgs, BundleCommand, BundleCreateArgs, BundleDiffArgs, BundleShowArgs, BundleVerifyArgs,
 };
+pub(crate) use check_recipe::CheckRecipeArgs;
 pub(crate) use dossier::{
     DocumentChoice, DossierArgs, DossierCommand, DossierLintArgs, DossierNewArgs, DossierRenderArgs,
     FormatName,
@@ -124,6 +126,7 @@ pub(crate) enum Command {
     Bundle(BundleArgs),
     Reproduce(ReproduceArgs),
     Rehearse(RehearseArgs),
+    CheckRecipe(CheckRecipeArgs),
     #[command(name = suture_rehearsal::INSIDE_COMMAND, hide = true)]
     RehearsalSandbox,
     #[command(name = suture_rehearsal::CONNECT_COMMAND, hide = true)]

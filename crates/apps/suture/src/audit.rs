@@ -68,6 +68,7 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         Command::Audit(args) => audit(&args.command),
         Command::Diff(_)
         | Command::Build(_)
+        | Command::CheckRecipe(_)
         | Command::BuildRequest { .. }
         | Command::Inspect(_)
         | Command::RehearsalSandbox

@@ -92,6 +92,7 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Statements(args) => statements::run(args, act, console),
         Command::Dossier(args) => dossier::run(args, act, console),
         Command::Bundle(args) => bundle::run(args, act, console),
+        Command::CheckRecipe(args) => short_way::check_recipe::run(args, console),
         Command::Rehearse(args) => rehearse::run(args, act, console),
         Command::RehearsalSandbox => suture_rehearsal::serve().map(|()| Exit::Done),
         Command::RehearsalConnections => suture_rehearsal::connect().map(|()| Exit::Done),

@@ -45,6 +45,8 @@ pub struct Published {
     pub stated_rating: Option<&'static str>,
     /// The packages, as far as a machine can match them. A withdrawn advisory has none.
     pub packages: Vec<Package>,
+    /// Its links to commits. `None` stands for a link to a fix that can't be followed.
+    pub commits: Vec<Option<crate::recipe::Commit>>,
 }
 
 impl Published {

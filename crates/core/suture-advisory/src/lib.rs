@@ -38,6 +38,7 @@ pub mod openvex;
 pub mod osv;
 pub mod products;
 pub mod read;
+pub mod recipe;
 pub mod revision;
 mod revision_number;
 pub mod scores;

@@ -19,8 +19,8 @@ use crate::lower::Plan;
 use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
 use crate::{
-    emit, fields, forwarding, linkage, lower, moved_steps, names, numbered, removed, report, resources,
-    selection, shapes, stacking, state,
+    coroutines, emit, fields, forwarding, linkage, lower, moved_steps, names, numbered, removed, report,
+    resources, selection, shapes, stacking, state,
 };
 
 /// What is compared.
@@ -83,6 +83,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         starts: fields::starts(&versions, &mut findings),
         messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
     };
+    coroutines::check(&versions, &mut findings);
     removed::check(&versions, &mut findings);
     linkage::check([&old_jar, &new_jar], &versions, &mut findings);
     state::check(&versions, &plan.starts, &mut findings);

@@ -42,24 +42,23 @@ pub(crate) fn starts(versions: &Versions<'_>, findings: &mut Findings<'_>) -> St
             used.extend(given.map(|(name, _)| name));
             let found = match (given, options.compatible_types.get(&names::class(&new.name))) {
                 (Some((_, value)), _) => stated(versions, new, field, value)
-                    .map(|own| (own, format!("{value}, as the author says")))
+                    .map(|own| Some((own, format!("{value}, as the author says"))))
                     .ok_or_else(|| {
                         format!(
                             "`{}` is no value of its type, and no static field or method with that type",
                             value.escape_debug()
                         )
                     }),
-                (None, reason) => from_constructors(versions, new, field)
+                (None, reason) => Ok(from_constructors(versions, new, field)
                     .map(|own| (own, "what each constructor gives it".to_owned()))
                     .or_else(|| {
                         reason.map(|reason| {
                             (nothing.clone(), format!("zero or null; the author says: {reason}"))
                         })
-                    })
-                    .ok_or_else(|| "the field is new, and has no value in live objects".to_owned()),
+                    })),
             };
             match found {
-                Ok((instructions, words)) => {
+                Ok(Some((instructions, words))) => {
                     findings
                         .notes
                         .insert(format!("{symbol} is new, and begins in live objects with {words}"));
@@ -70,6 +69,13 @@ pub(crate) fn starts(versions: &Versions<'_>, findings: &mut Findings<'_>) -> St
                         (new.name.clone(), field.name.clone()),
                         Start { instructions, is_for_live_only, is_stated },
                     );
+                }
+                // A class that is in use may get another object at any moment before the switch.
+                Ok(None) => {
+                    let why = "is new, and has no value in live objects; --value can state one";
+                    findings.refuse_unless_unused(&new.name, &symbol, why);
+                    let start = Start { instructions: nothing, is_for_live_only: false, is_stated: false };
+                    starts.insert((new.name.clone(), field.name.clone()), start);
                 }
                 Err(message) => {
                     let help = format!(

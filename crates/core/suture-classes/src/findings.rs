@@ -77,6 +77,12 @@ impl Findings<'_> {
         self.condition(facts, symbol, why, true);
     }
 
+    /// Has the patch refused by each JVM that has initialised a class. The author can't waive that.
+    pub(crate) fn refuse_unless_unused(&mut self, class: &str, symbol: &str, why: &str) {
+        let facts = vec![Fact::Initialised(suture_classfile::shown(class))];
+        self.conditions.insert((symbol.to_owned(), facts, true), why.to_owned());
+    }
+
     /// Has each JVM with these facts count as not protected.
     pub(crate) fn expose_if(&mut self, facts: Vec<Fact>, symbol: &str, why: &str) {
         self.condition(facts, symbol, why, false);

@@ -17,7 +17,17 @@ const MANIFEST_BYTES_MAX: u64 = 16_000_000;
 const ID_BYTES: usize = 20;
 
 /// The files in `META-INF` that describe a jar, by the beginning of their names, and those that sign it, by the end.
-const ABOUT_JAR: [&str; 6] = ["MANIFEST.MF", "INDEX.LIST", "maven/", "LICENSE", "NOTICE", "DEPENDENCIES"];
+const ABOUT_JAR: [&str; 9] = [
+    "MANIFEST.MF",
+    "INDEX.LIST",
+    "maven/",
+    "LICENSE",
+    "NOTICE",
+    "DEPENDENCIES",
+    "io.netty.versions.properties",
+    "native-image/",
+    "proguard/",
+];
 const SIGNATURES: [&str; 4] = [".SF", ".RSA", ".DSA", ".EC"];
 
 /// Why a jar can't be read.
@@ -170,11 +180,14 @@ pub(crate) fn is_class(path: &str) -> bool {
     path.strip_suffix(".class").is_some_and(|name| !name.ends_with("-info")) && is_in_place
 }
 
+pub(crate) fn is_signature(path: &str) -> bool {
+    path.starts_with("META-INF/") && SIGNATURES.iter().any(|end| path.ends_with(end))
+}
+
 /// Whether a file only describes or signs its jar.
-pub(crate) fn is_description(path: &str) -> bool {
-    let is_about_jar = path.strip_prefix("META-INF/").is_some_and(|name| {
-        ABOUT_JAR.iter().any(|start| name.starts_with(start))
-            || SIGNATURES.iter().any(|end| name.ends_with(end))
-    });
-    is_about_jar || path.ends_with("-info.class")
+pub fn is_description(path: &str) -> bool {
+    let is_about_jar = path
+        .strip_prefix("META-INF/")
+        .is_some_and(|name| ABOUT_JAR.iter().any(|start| name.starts_with(start)));
+    is_about_jar || is_signature(path) || path.ends_with("-info.class")
 }

@@ -9,7 +9,7 @@
 //! A JVM lets a loaded class get new bodies, and nothing else. So the *host* keeps its members, and what the fix adds goes
 //! into a *companion* class.
 //!
-//! `state`, `removed`, `moved_steps` and `linkage` find what only a process can decide, and give the delta its *conditions*.
+//! `state`, `removed`, `moved_steps`, `coroutines` and `linkage` find what only a process can decide, and give the delta its *conditions*.
 //!
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
@@ -18,10 +18,12 @@ pub mod added;
 mod calls;
 mod compare;
 pub mod copies;
+mod coroutines;
 mod emit;
 mod fields;
 mod findings;
 mod forwarding;
+pub mod graft;
 mod initialiser;
 pub mod jar;
 mod linkage;

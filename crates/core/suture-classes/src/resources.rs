@@ -13,8 +13,12 @@ use crate::names;
 use crate::versions::Versions;
 
 const PROPERTIES: &str = ".properties";
-/// Each release of netty rewrites it with its version, commit and date.
-const VERSION_LIST: &str = "META-INF/io.netty.versions.properties";
+/// Tomcat's messages. Its code builds some keys at run time, and tolerates a missing one.
+const LOCAL_STRINGS: &str = "/LocalStrings.properties";
+/// The files that say which release a jar is, by the end of their names, and the keys that each release changes.
+const STAMPS: [&str; 6] = ["version", "versions", "serverinfo", "build", "build-info", "git"];
+const STAMP_KEYS: [&str; 9] =
+    ["version", "commit", "revision", "built", "build", "date", "timestamp", "server.info", "server.number"];
 
 /// The messages of resource bundles that a fix adds or changes.
 #[derive(Default)]
@@ -48,11 +52,8 @@ pub(crate) fn carry(
     let bundles: BTreeSet<_> =
         new.names().filter_map(|path| Some(path.strip_suffix(PROPERTIES)?.replace('/', "."))).collect();
     let (mut messages, mut table, mut left) = (Messages::default(), Vec::new(), Vec::new());
-    let paths: BTreeSet<&str> = old
-        .names()
-        .chain(new.names())
-        .filter(|path| !is_class(path) && !is_description(path) && *path != VERSION_LIST)
-        .collect();
+    let paths: BTreeSet<&str> =
+        old.names().chain(new.names()).filter(|path| !is_class(path) && !is_description(path)).collect();
     for path in paths.into_iter().filter(|path| old.read(path).ok() != new.read(path).ok()) {
         let is_named = |texts: &BTreeSet<String>| {
             texts.iter().any(|text| text.rsplit('/').next() == path.rsplit('/').next())
@@ -65,8 +66,11 @@ pub(crate) fn carry(
             Ok(bytes) if bundle.is_some() => properties::parse(&bytes),
             _ => BTreeMap::new(),
         });
+        let is_stamp = is_stamp(path, [&before, &changed]);
         changed.retain(|key, text| before.get(key) != Some(text) && (is_whole || new_texts.contains(key)));
-        if is_translation || !is_whole && changed.is_empty() && !is_named(&new_texts) {
+        let is_idle =
+            is_stamp || is_documentation(path) || changed.is_empty() && path.ends_with(LOCAL_STRINGS);
+        if is_translation || is_idle || !is_whole && changed.is_empty() && !is_named(&new_texts) {
             left.push(path.to_owned());
             continue;
         }
@@ -78,7 +82,7 @@ pub(crate) fn carry(
         let is_carried = !readers.is_empty()
             && !before.is_empty()
             && !is_named(&all_texts)
-            && changed.keys().all(|key| all_texts.contains(key));
+            && (path.ends_with(LOCAL_STRINGS) || changed.keys().all(|key| all_texts.contains(key)));
         match bundle {
             Some(bundle)
                 if is_carried && !changed.is_empty() && !findings.options.ignored_symbols.contains(path) =>
@@ -104,6 +108,20 @@ pub(crate) fn carry(
             .insert(format!("other files have changed too, and are left as they are: {}", listed(&left, 5)));
     }
     Messages { table: encoded(&table.join("\x01")), ..messages }
+}
+
+fn is_stamp(path: &str, [old, new]: [&BTreeMap<String, String>; 2]) -> bool {
+    let name = path.strip_suffix(PROPERTIES).unwrap_or_default().to_ascii_lowercase();
+    let mut changed = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
+    STAMPS.iter().any(|end| name.strip_suffix(end).is_some_and(|rest| !rest.ends_with(char::is_alphabetic)))
+        && changed.all(|key| STAMP_KEYS.iter().any(|word| key.to_ascii_lowercase().contains(word)))
+}
+
+/// Notices, Tomcat's descriptions for JMX, and the schemas from which Kafka's build has generated classes.
+fn is_documentation(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    ["NOTICE", "LICENSE", "README", "mbeans-descriptors.xml"].iter().any(|start| name.starts_with(start))
+        || path.starts_with("common/message/") && name.strip_suffix(".json").is_some()
 }
 
 /// Whether a class looks messages up, unless it names only other bundles.

@@ -11,9 +11,9 @@ use suture_classfile::{Attribute, Class, Field, Instruction, Method, Value};
 use suture_delta::RefusalCode::{InitChanged, TypeLayoutChanged, UnresolvedReference, VtableChanged};
 
 use crate::findings::{Findings, RESTART};
-use crate::initialiser;
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
 use crate::versions::{Found, Versions};
+use crate::{coroutines, initialiser};
 
 /// Serialization looks these up by name.
 pub(crate) const BY_REFLECTION: [&str; 5] =
@@ -76,7 +76,16 @@ fn only_names_release(old: &Class, new: &Class, (before, after): (&str, &str)) -
 
 /// Whether an annotation may have an effect at run time.
 pub(crate) fn matters(annotation: &str) -> bool {
-    let harmless = ["Ljava/lang/", "Ljavax/annotation/N", "Lorg/jspecify/", "Lorg/checkerframework/"];
+    let harmless = [
+        "Ljava/lang/",
+        "Ljavax/annotation/N",
+        "Lorg/jspecify/",
+        "Lorg/checkerframework/",
+        // These repeat the declarations of a class for its compiler.
+        "Lkotlin/Metadata;",
+        "Lscala/reflect/ScalaSignature;",
+        "Lscala/reflect/ScalaLongSignature;",
+    ];
     annotation.starts_with("Ljava/lang/annotation/")
         || !harmless.iter().any(|start| annotation.starts_with(start))
 }
@@ -113,8 +122,9 @@ fn metadata(old: &Class, new: &Class, findings: &mut Findings<'_>) {
 }
 
 fn annotations(class: &Class, symbol: &str, old: &[String], new: &[String], findings: &mut Findings<'_>) {
-    let matters = |text: &&String| matters(text);
-    if !old.iter().filter(matters).eq(new.iter().filter(matters)) {
+    let [old, new] = [old, new]
+        .map(|all| all.iter().filter(|text| matters(text)).map(|text| coroutines::without_lines(text)));
+    if old.ne(new) {
         findings.refuse_or_leave(
             TypeLayoutChanged,
             Some(class),

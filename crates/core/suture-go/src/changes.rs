@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, HashMap};
 use suture_delta::go::{BaseCode, OldCode};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{AlreadyRun, DataChange};
-use suture_diff::Options;
+use suture_diff::{DataAction, Options};
 
 use crate::link_map::Id;
 use crate::program::{Program, refusal};
@@ -113,7 +113,10 @@ impl<'p, 'd> Changes<'p, 'd> {
                 )
             })
         });
-        let notes = [types.notes, start.notes, old_code.notes, waits.collect()].concat();
+        let is_kept = |run: &mut AlreadyRun| options.data.get(&run.function) == Some(&DataAction::Keep);
+        let kept = Vec::extract_if(&mut already_run, .., is_kept)
+            .map(|run| format!("the author keeps the old results of {}, which {}", run.function, run.why));
+        let notes = [kept.collect(), types.notes, start.notes, old_code.notes, waits.collect()].concat();
         Self {
             pairs,
             replaced,

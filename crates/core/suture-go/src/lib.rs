@@ -32,6 +32,8 @@ mod module;
 mod names;
 mod program;
 mod sources;
+mod stamps;
 
 pub use compare::{GoBuild, compare, obstacle};
 pub use error::GoError;
+pub use stamps::stamps;

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use suture_advisory::incoming::{FixLocation, Import, Package, Published, Standing, compare};
+use suture_advisory::recipe::{Commit, Recipe};
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, Linked, LoadedFile};
 use suture_text::page::listed;
@@ -19,6 +20,8 @@ pub struct Advisories {
     /// By [`Self::key`].
     entries: BTreeMap<String, Vec<Entry>>,
     vulnerabilities: BTreeMap<String, Vulnerability>,
+    /// Of two for the same vulnerability and version, the later counts.
+    pub recipes: Vec<Recipe>,
 }
 
 #[derive(Debug)]
@@ -26,6 +29,7 @@ struct Entry {
     advisory: String,
     ids: Vec<String>,
     package: Package,
+    commits: Vec<Option<Commit>>,
 }
 
 /// What is known about one component.
@@ -45,6 +49,7 @@ pub struct Matches {
 
 /// The advisories of one package, by vulnerability. Several publishers may describe the same one.
 struct History<'a> {
+    advisories: &'a Advisories,
     ecosystem: &'a str,
     entries: BTreeMap<&'a str, Vec<&'a Entry>>,
 }
@@ -70,7 +75,12 @@ impl Advisories {
             self.describe(id, described);
         }
         for package in advisory.packages {
-            let entry = Entry { advisory: advisory.id.clone(), ids: ids.clone(), package };
+            let entry = Entry {
+                advisory: advisory.id.clone(),
+                ids: ids.clone(),
+                package,
+                commits: advisory.commits.clone(),
+            };
             self.entries.entry(Self::key(&entry.package.name)).or_default().push(entry);
         }
     }
@@ -98,6 +108,14 @@ impl Advisories {
         self.vulnerabilities.iter().filter(is_called).map(|(id, _)| id)
     }
 
+    fn recipe(&self, id: &str, component: &Component) -> Option<&Recipe> {
+        let names = self.vulnerabilities.get(id)?.aliases.iter().map(String::as_str).chain([id]);
+        self.recipes.iter().rfind(|recipe| {
+            names.clone().any(|name| name.eq_ignore_ascii_case(recipe.advisory.trim()))
+                && recipe.serves(&component.name, &component.version)
+        })
+    }
+
     /// Judges a component of a file, and the versions to which live patches have raised it.
     pub fn matches(&self, ecosystem: &str, component: &Component, file: &LoadedFile) -> Matches {
         let group = |name: &str| name.split_once(':').unwrap_or_default().0.to_ascii_lowercase();
@@ -109,8 +127,11 @@ impl Advisories {
             {
                 let name =
                     if component.name.starts_with(':') { &entry.package.name } else { &component.name };
-                let history =
-                    histories.entry(name).or_insert_with(|| History { ecosystem, entries: BTreeMap::new() });
+                let history = histories.entry(name).or_insert_with(|| History {
+                    advisories: self,
+                    ecosystem,
+                    entries: BTreeMap::new(),
+                });
                 for id in &entry.ids {
                     history.entries.entry(id.as_str()).or_default().push(entry);
                 }
@@ -127,8 +148,14 @@ impl History<'_> {
     fn judge(&self, from: &Component, file: &LoadedFile, matches: &mut Matches) {
         let mut running = self.impacts(from, &mut matches.gaps);
         for (id, impact) in &mut running {
-            if let Some(why) =
-                self.exclusion(id, from, file.linked.as_ref()).filter(|_| !file.raised.contains(from))
+            // A recipe speaks only for the versions that it serves, which a patch may have left.
+            let is_raised = file.raised.iter().any(|raised| raised.name == from.name);
+            let recipe = self.advisories.recipe(id, from).filter(|_| !is_raised);
+            let stated = recipe.and_then(|recipe| Some(recipe.attributed(recipe.not_affected.as_ref()?)));
+            if let Some(why) = self
+                .exclusion(id, from, file.linked.as_ref())
+                .filter(|_| !file.raised.contains(from))
+                .or(stated)
             {
                 *impact = Impact::NotAffected(why);
             }
@@ -222,7 +249,14 @@ impl History<'_> {
         let imports = || packages().flat_map(|package| &package.imports);
         let has_symbols = imports().all(|import| !import.symbols.is_empty());
         let symbols = imports().filter(|_| has_symbols).flat_map(|import| &import.symbols);
+        // Some of the commits are not the whole fix.
+        let links = self.entries[id].iter().flat_map(|entry| entry.commits.clone());
+        let (mut commits, mut seen) =
+            (links.collect::<Option<Vec<_>>>().unwrap_or_default(), BTreeSet::new());
+        commits.retain(|commit| seen.insert(commit.hash.clone()));
         FixLocation {
+            commits,
+            recipe: self.advisories.recipe(id, from).filter(|recipe| recipe.not_affected.is_none()).cloned(),
             version,
             release: is_sound.then_some(release),
             packages: imports().map(|import| import.path.clone()).collect(),

@@ -1,5 +1,6 @@
 //! The page that a reviewer reads, on a terminal or on the dashboard.
 
+use suture_advisory::recipe::Recipe;
 use suture_bundle::Facts;
 use suture_bundle::dossier::{Answers, Stated};
 use suture_fleet_api::exposure::PatchEvidence;
@@ -80,7 +81,7 @@ fn holes(
     introduced.chain(fates.iter().map(line)).collect()
 }
 
-fn builds(Opened { record: Record { update, accepted, .. }, diff, .. }: &Opened) -> Rows {
+fn builds(Opened { record: Record { update, accepted, fates, .. }, diff, .. }: &Opened) -> Rows {
     let is_unproven = !diff.is_empty() && update.targets.iter().any(Target::is_jar);
     let steps = update.targets.iter().flat_map(|target| target.steps.iter().map(move |step| (target, step)));
     let steps = steps.filter_map(|(target, step)| {
@@ -89,7 +90,10 @@ fn builds(Opened { record: Record { update, accepted, .. }, diff, .. }: &Opened)
             format!("{} {} to {}, for {}", step.from.name, step.from.version, step.to.as_ref()?, target.path),
         ))
     });
+    let live =
+        update.steps().flat_map(|step| &step.fixes).filter(|(id, _)| fates.get(*id) == Some(&Fate::Live));
     steps
+        .chain(live.filter_map(|(id, fix)| Some(recipe(id, fix.recipe.as_ref()?))).flatten())
         .chain(accepted.iter().map(|name| {
             (Basis::Answered, format!("the twin may differ from the shipped program in `{name}`"))
         }))
@@ -98,6 +102,17 @@ fn builds(Opened { record: Record { update, accepted, .. }, diff, .. }: &Opened)
                 .then(|| (Assumed, "the published jars were made of the published sources".to_owned())),
         )
         .collect()
+}
+
+fn recipe(id: &str, recipe: &Recipe) -> Rows {
+    let takes = recipe.takes.iter().map(|take| format!("takes {take}"));
+    let edits =
+        recipe.edits.iter().map(|edit| format!("edits {} with code that is NOT UPSTREAM'S", edit.file));
+    let mut steps: Vec<_> =
+        takes.chain(edits).chain(recipe.options.iter().map(|option| format!("says {option}"))).collect();
+    steps.dedup();
+    let stated = recipe.statements().into_iter().map(|text| (Assumed, format!("{id}, {text}")));
+    stated.chain(steps.iter().map(|step| (Derived, format!("the recipe for {id} {step}")))).collect()
 }
 
 fn touched(delta: &Stated) -> Vec<String> {

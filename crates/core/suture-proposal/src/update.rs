@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use suture_advisory::incoming::FixLocation;
+use suture_advisory::recipe::Recipe;
 use suture_bundle::Digest;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::Vulnerability;
@@ -179,9 +180,20 @@ impl Target {
 }
 
 impl Step {
-    /// Whether each of its fixes is ported by itself. Other steps take whole releases.
+    /// Whether each of its fixes can be ported by itself. Other steps take whole releases.
     pub fn is_ported(&self) -> bool {
-        self.from.ecosystem == Ecosystem::Go && !self.fixes.is_empty()
+        matches!(self.from.ecosystem, Ecosystem::Go | Ecosystem::Maven) && !self.fixes.is_empty()
+    }
+
+    /// The recipe for one of its vulnerabilities.
+    pub fn recipe(&self, id: &str) -> Option<&Recipe> {
+        self.fixes.get(id)?.recipe.as_ref()
+    }
+
+    /// Why no live patch closes a vulnerability, if its recipe says so.
+    pub fn needs_restart(&self, id: &str) -> Option<String> {
+        let recipe = self.recipe(id)?;
+        Some(recipe.attributed(recipe.needs_restart.as_ref()?))
     }
 
     /// The step to the latest earlier version that has some of its fixes.

@@ -2,6 +2,7 @@
 
 mod go;
 mod package;
+mod port;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,6 +13,7 @@ use thiserror::Error;
 use crate::Stage;
 pub use go::GoError;
 pub use package::{PackageError, TwinDifference};
+pub use port::PortError;
 
 /// Why the pair of builds could not be made. The source tree is unchanged.
 #[derive(Debug, Error)]
@@ -143,6 +145,9 @@ pub enum BuildError {
     /// A Go program can't be built from what it records.
     #[error(transparent)]
     Go(#[from] GoError),
+    /// One fix can't be ported.
+    #[error(transparent)]
+    Port(#[from] PortError),
     /// The fix changed nothing in the artifact.
     #[error("`{}` is the same without and with the patch", artifact.display())]
     SameArtifact {
@@ -215,6 +220,7 @@ impl BuildError {
             }
             Self::Package(error) => error.help(),
             Self::Go(error) => error.help(),
+Self::Port(error) => error.help().to_owned(),
             Self::SameArtifact { .. } => {
                 "see that the build compiles what the fix changes and links it into this program; another program or library may have \
                  the hole"

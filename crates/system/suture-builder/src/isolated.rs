@@ -42,6 +42,19 @@ impl Order<'_> {
         self.flags.is_some() || self.has_derived_command() || Recipe::has_written(self.source)
     }
 
+    /// The derived command with the version stamps in which the running Go program differs from its `rebuilt` form.
+    pub(crate) fn stamped_command(&self, rebuilt: &[u8]) -> Option<String> {
+        let running = self.running.filter(|running| {
+            self.has_derived_command() && crate::running::as_twin(rebuilt, running).is_none()
+        })?;
+        let [rebuilt, running] = [rebuilt, running].map(|file| suture_elf::Build::parse(file).ok());
+        let stamps = suture_go::stamps(&rebuilt?, &running?);
+        self.recipe()?
+            .stamped_command(!Recipe::has_written(self.source), &stamps)
+            .ok()
+            .filter(|command| command != self.run)
+    }
+
     fn recipe(&self) -> Option<Recipe<'_>> {
         Recipe::of(self.running?).ok()
     }

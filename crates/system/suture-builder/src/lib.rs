@@ -35,6 +35,7 @@ mod isolated;
 mod package;
 mod package_file;
 mod patch;
+mod ports;
 mod provenance;
 mod revision;
 mod running;
@@ -48,16 +49,19 @@ mod wrappers;
 pub use artifact::is_jar;
 pub use coverage::Coverage;
 pub use crate_versions::{has_locked_crates, update_crates};
-pub use error::{BuildError, GoError, PackageError, TwinDifference};
-pub use go::fixes::{Complaint, FixState, GoFixes};
+pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};
+pub use go::fixes::GoFixes;
 pub use go::recipe::Recipe;
 pub use go::versions::{ModuleChange, ModuleFix};
 pub use package::{
-    Contents, Database, Fix, Installed, Jars, Listing, News, Offers, Origins, Ownership, PackageOrder,
-    Program, Release, Remedy, Replaced, System, Unknown, Upgrade, Waiting, build_package, installed,
-    is_newer, is_rebuild, news, package_series, prepare_package, program_of, source_change, update_cves,
+    Contents, Database, Fix, Installed, JarFixes, Jars, Listing, News, Offers, Origins, Ownership,
+    PackageOrder, Program, Release, Remedy, Replaced, System, Unknown, Upgrade, Waiting, build_package,
+    installed, is_newer, is_rebuild, news, package_series, prepare_package, program_of, source_change,
+    update_cves,
 };
 pub use package_file::PackageFile;
+pub use ports::blame::Complaint;
+pub use ports::{FixState, Ports, Trial};
 pub use provenance::{Provenance, Record, Shipped, Tool};
 pub use sandbox::require_sandbox;
 
@@ -226,20 +230,25 @@ impl Builds {
             }
             artifact::remove_if_go(&scratch, &artifact)?;
             let earlier = artifact::made_at(&scratch, &artifact);
-            let provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact);
+            let mut provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact);
             on_stage(Stage::BuildingOld);
             command::run(&watch, &scratch, order.run, "without the fix")?;
-            let old = artifact::take(&scratch, &artifact, earlier)?;
+            let mut old = artifact::take(&scratch, &artifact, earlier)?;
+            if let Some(stamped) = order.stamped_command(&old) {
+                artifact::remove_if_go(&scratch, &artifact)?;
+                command::run(&watch, &scratch, &stamped, "without the fix")?;
+                (old, provenance.command) = (artifact::take(&scratch, &artifact, None)?, stamped);
+            }
             Ok((scratch, isolated, old, provenance))
         })?;
         if let Some(twin) = order.running.and_then(|running| running::as_twin(&old, running)) {
             old = twin;
         }
         if let Some(why) = order.running.and_then(|running| running::difference(&old, running)) {
-            let go_command = go::is_go(&old).then(|| order.run.to_owned());
+            let go_command = go::is_go(&old).then(|| provenance.command.clone());
             return Err(BuildError::NotTheRunningBuild { artifact, why, go_command });
         }
-        let (run, modules) = (order.run.to_owned(), Copies::default());
+        let (run, modules) = (provenance.command.clone(), Copies::default());
         Ok(Self { scratch, watch, run, artifact, old, provenance, applied: None, modules, isolated })
     }
 

@@ -44,6 +44,7 @@ pub use debian::{
 pub use distribution::Origins;
 use distribution::{Distribution, Package};
 pub use jars::{Jars, Release, source_change};
+pub use maven::fixes::JarFixes;
 pub use program::{Program, program_of};
 use root::Root;
 

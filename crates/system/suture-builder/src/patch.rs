@@ -2,6 +2,7 @@
 //! of Windows shells.
 
 use std::io::Write as _;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
@@ -57,20 +58,43 @@ pub(crate) fn between(name: &str, [old, new]: &[PathBuf; 2]) -> Result<Vec<u8>, 
 
 /// Merges the change from the second text to the third into the first. `None` if they conflict.
 pub(crate) fn merge(sides: [&[u8]; 3]) -> Result<Option<Vec<u8>>, BuildError> {
-    const NAMES: [&str; 3] = ["running", "old", "new"];
+    let (merged, has_conflicts) = compare("diff3", &["--merge", "--show-overlap"], &sides)?;
+    Ok((!has_conflicts).then_some(merged))
+}
+
+/// The lines that each hunk of a diff without context removes and adds, counted from 0.
+pub(crate) fn hunks(sides: [&[u8]; 2]) -> Result<Vec<[Range<usize>; 2]>, BuildError> {
+    let range = |word: &str| {
+        let (first, len) = word.split_once(',').unwrap_or((word, "1"));
+        let (first, len): (usize, usize) = (first.parse().ok()?, len.parse().ok()?);
+        let start = first.checked_sub(len.min(1))?;
+        Some(start..start + len)
+    };
+    let hunk = |line: &str| {
+        let (removed, added) = line.strip_prefix("@@ -")?.strip_suffix(" @@")?.split_once(" +")?;
+        Some([range(removed)?, range(added)?])
+    };
+    Ok(String::from_utf8_lossy(&compare("diff", &["--unified=0"], &sides)?.0)
+        .lines()
+        .filter_map(hunk)
+        .collect())
+}
+
+/// The output of a program of diffutils for these texts, and whether it has exited with 1.
+fn compare(program: &str, options: &[&str], sides: &[&[u8]]) -> Result<(Vec<u8>, bool), BuildError> {
     let unwritable = || BuildError::doing("writing a temporary file");
-    let directory = tempfile::tempdir().map_err(unwritable())?;
-    for (name, text) in NAMES.iter().zip(sides) {
-        std::fs::write(directory.path().join(name), text).map_err(unwritable())?;
+    let (directory, mut command) = (tempfile::tempdir().map_err(unwritable())?, Command::new(program));
+    command.current_dir(&directory).arg("--text").args(options);
+    for (at, text) in sides.iter().enumerate() {
+        std::fs::write(directory.path().join(at.to_string()), text).map_err(unwritable())?;
+        command.arg(at.to_string());
     }
-    let mut diff3 = Command::new("diff3");
-    diff3.current_dir(&directory).args(["--text", "--merge", "--show-overlap"]).args(NAMES);
-    let failed = |why| BuildError::doing("running `diff3`")(std::io::Error::other(why));
-    let mut run = Run::start(&mut diff3, DIFF_TIMEOUT, Leftovers::Kill).map_err(failed)?;
+    let failed = |why| BuildError::doing(format!("running `{program}`"))(std::io::Error::other(why));
+    let mut run = Run::start(&mut command, DIFF_TIMEOUT, Leftovers::Kill).map_err(failed)?;
     if run.wait().map_err(failed)?.code() == Some(1) {
-        return Ok(None);
+        return Ok((run.stdout.bytes(), true));
     }
-    Ok(Some(run.succeed().map_err(failed)?.stdout.bytes()))
+    Ok((run.succeed().map_err(failed)?.stdout.bytes(), false))
 }
 
 fn strip(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<&'static str, BuildError> {

@@ -12,16 +12,19 @@ mod package;
 mod project;
 mod request;
 mod series;
+mod witnesses;
 
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use suture_advisory::recipe::Take;
 use suture_builder::series::Verdict;
 use suture_builder::{Coverage, PackageFile, Pair, Shipped, Stage};
 use suture_fleet_api::software::Component;
 use suture_proposal::update::Fate;
 
 pub use self::request::{Package, PackageFix, Project, ProjectFix, Request, Subject, single_patch};
+pub use self::witnesses::obstacles;
 use crate::Failure;
 use crate::comparison::{BuildFile, Compared, Settings};
 
@@ -37,8 +40,17 @@ pub enum Outcome {
     Unchanged(PathBuf, Coverage),
     /// The builds have been compared.
     Built(Box<Built>),
-    /// The result of each fix of [`ProjectFix::Advised`], and the build with those that go live.
-    Ported(Vec<Fate>, Option<Box<Built>>),
+    /// The result of each advised fix, and the build with those that go live.
+    Ported(Vec<Ported>, Option<Box<Built>>),
+}
+
+/// The result of one fix of [`ProjectFix::Advised`] or [`PackageFix::Advised`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Ported {
+    /// Whether it goes live.
+    pub fate: Fate,
+    /// If not, the start of a recipe.
+    pub draft: Option<Take>,
 }
 
 /// The comparisons of a request.

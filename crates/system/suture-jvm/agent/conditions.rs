@@ -28,6 +28,14 @@ pub fn admit(jvm: &Jvm, patch: &Patch) -> Result<(), String> {
     }
 }
 
+/// Answers with the indices of the first conditions that hold, apart from those about calls under way.
+pub fn obstacles(jvm: &Jvm, patch: &Patch) -> Result<String, String> {
+    const LISTED_MAX: usize = 50;
+    let jvm = &jvm.scope();
+    let holding = Facts::of(jvm, patch)?.holding(&|_, condition| !condition.is_about_frames());
+    Ok(holding.iter().take(LISTED_MAX).fold("holding".into(), |all, (index, _)| format!("{all} {index}")))
+}
+
 /// Gives the calls that are under way time to end before a patch is switched off.
 pub fn drain(jvm: &Jvm, patch: &Patch) {
     let _ = (0..REVERT_ROUNDS).any(|_| idle(jvm, patch).is_ok());

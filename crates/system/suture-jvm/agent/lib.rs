@@ -63,6 +63,11 @@ fn attached(jvm: Result<Jvm, String>, path: &str) {
         if !STATE.with(state::State::publish) {
             return Err("no-resources it can't open another file".into());
         }
+        if request.is_trial {
+            let (patch, _) =
+                request.change.as_ref().and_then(|change| change.patches.first()).ok_or("not-applied")?;
+            return conditions::obstacles(&jvm, patch);
+        }
         let done = request.change.map_or(Ok(0), |change| switch::carry_out(&jvm, change));
         conditions::review(&jvm, request.searches);
         STATE.with(|state| state.is_redefined = false);

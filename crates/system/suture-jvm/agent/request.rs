@@ -13,6 +13,8 @@ pub struct Request {
     pub change: Option<Change>,
     /// Whether to search the heap again for the objects that old code has made.
     pub searches: bool,
+    /// Whether only the conditions of the change are checked.
+    pub is_trial: bool,
 }
 
 pub struct Change {
@@ -132,8 +134,10 @@ impl Request {
         let reader = &mut Reader(file);
         let serial = reader.u32()?;
         if let [] | [_] = reader.0 {
-            return Ok(Self { serial, change: None, searches: !reader.0.is_empty() });
+            return Ok(Self { serial, change: None, searches: !reader.0.is_empty(), is_trial: false });
         }
+        let rest = reader.0.strip_prefix(&[u8::MAX; 4]);
+        reader.0 = rest.unwrap_or(reader.0);
         let host = |reader: &mut Reader<'_>| {
             let (old, new) = (bytes(reader)?, bytes(reader)?);
             let (after_load, after_link) = (reader.list(Reader::u32)?, reader.list(Reader::u32)?);
@@ -167,6 +171,11 @@ impl Request {
                 patch.conditions = reader.list(Condition::read)?;
             }
         }
-        Ok(Self { serial, change: Some(Change { listing, patches, earlier }), searches: false })
+        Ok(Self {
+            serial,
+            change: Some(Change { listing, patches, earlier }),
+            searches: false,
+            is_trial: rest.is_some(),
+        })
     }
 }

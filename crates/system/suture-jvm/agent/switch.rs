@@ -59,15 +59,21 @@ pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Res
 
 fn turn(jvm: &Jvm, patches: &[Arc<Patch>]) -> Result<u64, String> {
     let is_host = |name: &str| patches.iter().flat_map(|patch| &patch.hosts).any(|host| host.name == name);
+    // A class that can't be linked never runs, and would fail the whole switch. If it is linked later, it counts as missed.
+    let can_run = |class| jvm.is_linked(class) || jvm.verify(class).is_ok() || jvm.is_linked(class);
+    let hosts = || {
+        jvm.loaded(&is_host)
+            .map(|all| all.into_iter().filter(|(class, _)| can_run(*class)).collect::<Vec<_>>())
+    };
     jvm.listen(true)?;
-    let loaded = jvm.loaded(&is_host)?;
+    let loaded = hosts()?;
     let start = system::micros();
     jvm.with_flag(SWITCHES, || jvm.retransform(loaded.iter().map(|(class, _)| *class).collect()))?;
     let micros = system::micros() - start;
     STATE.with(|state| state.switching.iter_mut().for_each(|own| own.has_effect = true));
     // A class may have passed the hook before the switch, and have been listed only afterwards.
     let first: Vec<_> = loaded.into_iter().map(|(class, name)| (jvm.hash(jvm.loader(class)), name)).collect();
-    let late = jvm.loaded(&is_host)?.into_iter().filter(|(class, name)| {
+    let late = hosts()?.into_iter().filter(|(class, name)| {
         let key = (jvm.hash(jvm.loader(*class)), name.clone());
         !first.contains(&key) && !STATE.with(|state| state.round.seen.contains(&key))
     });

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use sha2::{Digest as _, Sha256};
 use suture_delta::Delta;
+use suture_delta::jvm::Condition;
 
 use crate::process::Jvm;
 use crate::record::{Listing, OldCode, Patch, Record, Trace};
@@ -112,6 +113,19 @@ impl Jvm {
         let is_same = classes.hosts.iter().map(|host| &host.name).eq(&patch.hosts)
             && classes.added.iter().all(|own| listed.get(&own.name) == Some(&digest(delta, own.content)));
         (!is_same).then(|| format!("the patch {:.16} has other classes than its delta", patch.id))
+    }
+
+    /// The conditions for which it would refuse a delta, or stay unprotected. Nothing is switched.
+    pub fn obstacles(&self, delta: &Delta) -> Result<Vec<Condition>, Refusal> {
+        let (all, mut listing) = (request::conditions(delta), Listing::default());
+        let patch = self.admit("trial", delta, &mut listing)?;
+        listing.patches.push(patch);
+        let request = request::trial(request::change(self.record()?.serial, &listing, &[("trial", delta)])?);
+        let answer = self.ask(&request, Instant::now() + READ_MAX, SWITCH_MAX)?;
+        let Some(indices) = answer.strip_prefix("holding") else {
+            return micros(&answer).map(|_| Vec::new());
+        };
+        Ok(indices.split(' ').filter_map(|index| all.get(index.parse::<usize>().ok()?)).cloned().collect())
     }
 
     /// Carries out an order.

@@ -39,8 +39,14 @@ pub(crate) fn search(serial: u32) -> Vec<u8> {
     [count(serial), vec![1]].concat()
 }
 
+/// The request to only check the conditions of a change. An older agent can't read it.
+pub(crate) fn trial(mut change: Vec<u8>) -> Vec<u8> {
+    change.splice(size_of::<u32>()..size_of::<u32>(), [u8::MAX; 4]);
+    change
+}
+
 /// The conditions that the agent checks. Those of the delta come first, so they keep their indices.
-fn conditions(delta: &Delta) -> Vec<Condition> {
+pub(crate) fn conditions(delta: &Delta) -> Vec<Condition> {
     let stated = delta.meta.kind.classes().into_iter().flat_map(|classes| classes.conditions.clone());
     stated.chain(suture_classes::link_conditions(delta)).collect()
 }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use suture_advisory::incoming::FixLocation;
 use suture_builder::{Origins, Release};
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::pipeline::{PackageFix, Subject};
@@ -36,13 +37,18 @@ impl Registry for Maven {
     }
 
     fn request(&self, job: &Job<'_>) -> Result<Subject, Failure> {
-        let name = Release::coordinates(job.from, &job.target.path);
-        Ok(package(
-            Some(name),
-            &job.target.path,
-            job.pid(false),
-            PackageFix::Version(job.to.to_owned()),
-            job.supply,
+        Ok(request(job, PackageFix::Version(job.to.to_owned())))
+    }
+
+    fn port(
+        &self,
+        job: &Job<'_>,
+        fixes: Vec<(String, FixLocation)>,
+        witnesses: Vec<i32>,
+    ) -> Result<Subject, Failure> {
+        Ok(request(
+            job,
+            PackageFix::Advised { fixes: fixes.into_iter().map(|(_, fix)| fix).collect(), witnesses },
         ))
     }
 
@@ -64,4 +70,9 @@ impl Registry for Maven {
             Some(format!("the copy has only loaded and verified the classes of {name}, and has run none"));
         Ok(rehearsal::of_jar(&name).map(|settings| Rehearsal { settings, warning }))
     }
+}
+
+fn request(job: &Job<'_>, fix: PackageFix) -> Subject {
+    let name = Release::coordinates(job.from, &job.target.path);
+    package(Some(name), &job.target.path, job.pid(false), fix, job.supply)
 }

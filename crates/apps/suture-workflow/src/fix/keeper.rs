@@ -154,7 +154,7 @@ impl Keeper {
                     |(id, fix)| {
                         own.steps()
                             .filter_map(|step| step.fixes.get(id))
-                            .any(|tried| tried.version == fix.version)
+                            .any(|tried| tried.version == fix.version && tried.recipe == fix.recipe)
                     },
                 )
         };

@@ -20,6 +20,10 @@ pub(super) struct Evidence<'t> {
     pub(super) taken: Vec<Step>,
     pub(super) raised: Vec<Component>,
     pub(super) replaced: BTreeSet<String>,
+    /// Whether the delta has single fixes instead of whole releases.
+    pub(super) is_ported: bool,
+    /// Whether a local JVM would keep results of the old code.
+    pub(super) leaves_old_state: bool,
     /// The results for the code of this file alone.
     code: Fates,
     /// The vulnerabilities whose fix may also be outside any code that is compared.
@@ -33,7 +37,19 @@ pub(super) struct Evidence<'t> {
 impl<'t> Evidence<'t> {
     pub(super) fn new(target: &'t Target) -> Self {
         let (delta, taken, raised, replaced, code, incomplete, unproven, libraries) = Default::default();
-        Self { target, delta, taken, raised, replaced, code, incomplete, unproven, libraries }
+        Self {
+            target,
+            is_ported: false,
+            leaves_old_state: false,
+            delta,
+            taken,
+            raised,
+            replaced,
+            code,
+            incomplete,
+            unproven,
+            libraries,
+        }
     }
 
     /// A file that was not built.
@@ -47,6 +63,13 @@ impl<'t> Evidence<'t> {
         let mut tried =
             self.target.steps.iter().filter(|step| step.to.is_some()).flat_map(|step| &step.holes);
         tried.find_map(|id| self.code.get(id)).filter(|_| is_lost)
+    }
+
+    /// The vulnerabilities that its delta closes.
+    pub(super) fn closed(&self) -> BTreeSet<&String> {
+        let is_closed =
+            |(id, fate): &(&String, &Fate)| **fate == Fate::Live && !self.incomplete.contains_key(*id);
+        self.code.iter().filter(is_closed).map(|(id, _)| id).collect()
     }
 
     pub(super) fn add_all(&mut self, step: &Step, fate: &Fate) {

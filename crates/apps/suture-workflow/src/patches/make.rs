@@ -6,7 +6,7 @@ use suture_bundle::Payload;
 use suture_fleet_api::software::Component;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
-use suture_host::pipeline::{Built, Outcome, PackageFix, ProjectFix, Subject};
+use suture_host::pipeline::{Built, Outcome, PackageFix, Subject, obstacles};
 use suture_host::software::Running;
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::update::{Fate, Fates, Step, Target, Update};
@@ -30,8 +30,9 @@ pub(crate) struct Maker<'a> {
 
 /// Why a step is not even tried.
 pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<String> {
-    Job::of(target, step, supply)
-        .map_or_else(Some, |job| job.ecosystem.obstacle(&job).filter(|_| !step.is_ported()))
+    Job::of(target, step, supply).map_or_else(Some, |job| {
+        job.ecosystem.obstacle(&job).filter(|_| !step.is_ported() || target.is_jar())
+    })
 }
 
 /// Builds and proves the twin of a packaged file, so that a later fix takes less time.
@@ -81,11 +82,37 @@ impl Maker<'_> {
         Ok(evidence::conclude(families.into_values(), &loaded))
     }
 
-    /// Whole releases are added one by one, and each stays in if the patch still goes live. Else an earlier one is tried.
+    /// A jar's published release needs no compiler, so it comes first unless a recipe says otherwise.
     fn target<'t>(&self, target: &'t Target) -> Result<Evidence<'t>, Failure> {
+        let can_port = |step: &Step| step.is_ported() && obstacle(target, step, self.supply).is_none();
+        // Only the first artifact of a jar is the jar itself.
+        let own = target
+            .steps
+            .iter()
+            .find(|step| step.to.is_some())
+            .filter(|step| target.is_jar() && can_port(step));
+        let Some(own) = own else { return self.attempt(target, &|step| !target.is_jar() && can_port(step)) };
+        let ported = || self.attempt(target, &|step| step == own);
+        if own.holes.iter().any(|id| own.recipe(id).is_some()) {
+            return ported();
+        }
+        let whole = self.attempt(target, &|_| false)?;
+        let closed = if whole.leaves_old_state { BTreeSet::new() } else { whole.closed() };
+        if own.holes.iter().all(|id| closed.contains(id)) {
+            return Ok(whole);
+        }
+        let ported = ported()?;
+        Ok(if ported.closed().len() > closed.len() { ported } else { whole })
+    }
+
+    /// After the ports, whole releases are added one by one. Each stays in if the patch still goes live. Else an earlier one is tried.
+    fn attempt<'t>(
+        &self,
+        target: &'t Target,
+        is_ported: &dyn Fn(&Step) -> bool,
+    ) -> Result<Evidence<'t>, Failure> {
         let mut evidence = Evidence::new(target);
-        let is_ported = |step: &&Step| step.is_ported() && obstacle(target, step, self.supply).is_none();
-        let (ported, whole): (Vec<_>, Vec<_>) = target.steps.iter().partition(is_ported);
+        let (ported, whole): (Vec<_>, Vec<_>) = target.steps.iter().partition(|step| is_ported(step));
         if let Some(fate) = open_after(self.port(&ported, &mut evidence))? {
             for step in ported {
                 evidence.add_all(step, &fate);
@@ -106,31 +133,10 @@ impl Maker<'_> {
         Ok(evidence)
     }
 
-    /// Makes one delta with all fixes of a Go program that can go live.
-    fn port(&self, steps: &[&Step], evidence: &mut Evidence<'_>) -> Result<(), Failure> {
-        let Some(first) = steps.first() else { return Ok(()) };
-        let job = Job {
-            local: self.local,
-            ..Job::of(evidence.target, first, self.supply).map_err(Failure::usage)?
-        };
-        let (mut ids, mut fixes) = (Vec::new(), Vec::new());
-        for (step, id) in steps.iter().flat_map(|step| step.holes.iter().map(move |id| (step, id))) {
-            fixes.push((step.from.name.clone(), step.fixes.get(id).cloned().unwrap_or_default()));
-            ids.push(id);
-        }
-        self.voice.step(&format!("{}: porting the fix of each vulnerability", job.target.path));
-        let subject = Subject::Project(job.project_with(ProjectFix::Advised(fixes))?);
-        let (fates, built) = match long_way::build(subject, self.marks, false, self.voice)? {
-            Outcome::Ported(fates, built) if fates.len() == ids.len() => (fates, built),
-            _ => return Err(Failure::unexpected("the build has given no verdict")),
-        };
-        if let Some(built) = built {
-            evidence.delta = Some(self.delta(&job, &built)?);
-            evidence.raised = built.raised;
-            evidence.taken.extend(steps.iter().copied().cloned());
-        }
-        ids.into_iter().zip(fates).for_each(|(id, fate)| evidence.add_one(id, fate));
-        Ok(())
+    /// The local processes that help to choose the fixes of a file. A reviewer must get the same result without them.
+    pub(super) fn witnesses(&self, target: &Target) -> Vec<i32> {
+        let running = self.local.iter().filter(|running| !self.is_reviewed && target.is_in(&running.service));
+        running.flat_map(|running| running.pids.clone()).collect()
     }
 
     fn step(&self, step: &Step, evidence: &mut Evidence<'_>) -> Result<(), Failure> {
@@ -141,7 +147,7 @@ impl Maker<'_> {
             return Err(Failure::usage(why));
         }
         self.voice.step(&format!("{}: {} {} to {to}", target.path, from.name, from.version));
-        let outcome = self.build(&Job { taken: &evidence.taken, ..alone })?;
+        let outcome = self.build(&Job { taken: &evidence.taken, ..alone }, evidence.is_ported)?;
         let built = match &outcome {
             Outcome::Built(built) if built.chosen().delta.is_some() => built,
             _ => {
@@ -153,10 +159,15 @@ impl Maker<'_> {
         if let Some(why) = built.chosen().old_state().filter(|_| built.split.is_none() && !target.is_jar()) {
             return Err(Failure::usage(why));
         }
+        let held = obstacles(built.chosen().delta.as_deref().unwrap_or_default(), &self.witnesses(target));
+        if let Some(held) = held.iter().find(|held| held.refuses) {
+            return Err(Failure::usage(format!("`{}` {}", held.function, held.why)));
+        }
+        evidence.leaves_old_state = !held.is_empty();
         let replaced: BTreeSet<_> = built.chosen().replaced().cloned().collect();
         // This may be only the delta of the earlier steps, which may or may not have brought this fix along.
         if !evidence.taken.is_empty() && replaced.is_subset(&evidence.replaced) {
-            let single = self.build(&alone)?;
+            let single = self.build(&alone, false)?;
             if !matches!(&single, Outcome::Built(single) if single.whole.delta.is_some()) {
                 evidence.add(step, &single);
                 return Ok(());
@@ -173,14 +184,12 @@ impl Maker<'_> {
         Ok(())
     }
 
-    fn build(&self, job: &Job<'_>) -> Result<Outcome, Failure> {
+    fn build(&self, job: &Job<'_>, is_ported: bool) -> Result<Outcome, Failure> {
         let subject = job.ecosystem.request(job)?;
         let is_package = matches!(subject, Subject::Package(_));
         // The new delta replaces the earlier one, so it must contain the earlier steps.
-        if let Some(lost) = job
-            .taken
-            .iter()
-            .find(|step| is_package || step.is_ported() || step.from.ecosystem != job.from.ecosystem)
+        if let Some(lost) =
+            job.taken.iter().find(|step| is_package || is_ported || step.from.ecosystem != job.from.ecosystem)
         {
             return Err(Failure::usage(format!(
                 "the patch for {} takes that file from a release of {}, and can't also update {}",
@@ -192,7 +201,7 @@ impl Maker<'_> {
         long_way::build(subject, self.marks, is_package && !job.target.is_jar(), self.voice)
     }
 
-    fn delta(&self, job: &Job<'_>, built: &Built) -> Result<Delta, Failure> {
+    pub(super) fn delta(&self, job: &Job<'_>, built: &Built) -> Result<Delta, Failure> {
         let unusable = || Failure::unexpected("the result of the build can't be used");
         let (bytes, record) =
             built.chosen().delta.clone().zip(built.chosen().provenance.clone()).ok_or_else(unusable)?;

@@ -113,6 +113,31 @@ pub(crate) fn as_offered(
     Ok(trial.map(|trial| trial.summary))
 }
 
+/// Rehearses as this file says.
+pub(crate) fn with_file(
+    bundle: &[u8],
+    made: &Made,
+    file: &Path,
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> Result<Summary, Failure> {
+    let work = scratch()?;
+    write(&work.path().join(BUNDLE), 0o644, bundle)?;
+    once(work.path(), file, &fixed_builds(work.path(), made)?, supply, voice).map(|trial| trial.summary)
+}
+
+/// Writes them into `work`, and returns their names.
+fn fixed_builds<'m>(work: &Path, made: &'m Made) -> Result<Vec<&'m str>, Failure> {
+    let mut fixed = Vec::new();
+    for delta in &made.deltas {
+        if let Some(content) = &delta.fixed_build {
+            write(&work.join(&delta.facts.id), 0o644, content)?;
+            fixed.push(delta.facts.id.as_str());
+        }
+    }
+    Ok(fixed)
+}
+
 fn own_file(update: &Update) -> String {
     format!("{}.rehearsal.toml", plain(&update.subject))
 }
@@ -128,14 +153,7 @@ fn offered(
     if !file.exists() {
         return Ok(None);
     }
-    let mut fixed = Vec::new();
-    for delta in &made.deltas {
-        if let Some(content) = &delta.fixed_build {
-            write(&work.join(&delta.facts.id), 0o644, content)?;
-            fixed.push(delta.facts.id.as_str());
-        }
-    }
-    let trial = once(work, &file, &fixed, supply, voice)?;
+    let trial = once(work, &file, &fixed_builds(work, made)?, supply, voice)?;
     trial.summary.warnings.iter().for_each(|warning| voice.note(&suture_text::page::clean(warning)));
     let warning = Some(format!("the copy ran as the author's own {} says", own_file(update)));
     Ok(Some(Trial { warning, ..trial }))

@@ -8,7 +8,7 @@ use crate::topics;
 
 const GROUPS: [(&str, &[&str]); 8] = [
     ("Everyday commands", &["fix", "init", "join", "propose", "approve", "exposure", "people"]),
-    ("Commands to make a patch", &["build", "diff", "inspect", "doctor"]),
+    ("Commands to make a patch", &["build", "diff", "inspect", "doctor", "check-recipe"]),
     ("Commands for processes", &["ps", "apply", "toggle", "revert"]),
     (
         "Commands to review and sign",

@@ -59,6 +59,10 @@ pub(crate) struct SearchArgs {
     #[arg(long, hide_short_help = true)]
     pub(crate) new_releases: bool,
 
+    /// Use none of the recipes that come with Suture, which are model-labelled
+    #[arg(long, hide_short_help = true)]
+    pub(crate) own_recipes_only: bool,
+
     /// Accept this difference between the shipped program and its twin, which is a new build of its source; can be repeated
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     pub(crate) accept: Vec<String>,
@@ -70,7 +74,7 @@ pub(crate) struct SearchArgs {
 /// Where builds get their ingredients.
 #[derive(Debug, Args)]
 pub(crate) struct PlacesArgs {
-    /// What the archives lack: packages, sources, Go programs, and NAME.rehearsal.toml [default:
+    /// What the archives lack: packages, sources, Go programs, recipes/, and NAME.rehearsal.toml [default:
     /// /var/lib/suture/sources]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, hide_short_help = true)]
     pub(crate) sources: Option<PathBuf>,

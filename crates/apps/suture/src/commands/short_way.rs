@@ -1,6 +1,7 @@
 //! The commands of the short way, and the questions and lists that they share.
 
 pub(super) mod approve;
+pub(super) mod check_recipe;
 pub(super) mod fix;
 pub(super) mod people;
 pub(super) mod propose;
@@ -48,6 +49,7 @@ fn supply(args: &SearchArgs) -> Result<Supply, Failure> {
         advisories,
         accepted: args.accept.clone(),
         new_releases: args.new_releases,
+        own_recipes_only: args.own_recipes_only,
         ..places(&args.places)?
     })
 }

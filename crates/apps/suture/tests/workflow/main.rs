@@ -36,6 +36,8 @@ scenarios! {
     fix_go_dependency
     fix_go_module
     fix_go_one_by_one
+    fix_go_recipes
+    fix_jar_one_by_one
     fix_jar_dependency
     fix_outside_the_jar
     fix_packaged_jar

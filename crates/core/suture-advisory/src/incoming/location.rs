@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::recipe::{Commit, Recipe};
+
 /// The fix of one vulnerability in one component.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FixLocation {
@@ -21,4 +23,17 @@ pub struct FixLocation {
     /// Whether the program names no code of the module, so that only its source shows which functions it uses.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_folded: bool,
+    /// The commits that its advisories refer to.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub commits: Vec<Commit>,
+    /// The recipe for the running version. It takes the place of all other sources.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recipe: Option<Recipe>,
+}
+
+impl FixLocation {
+    /// The options that its recipe gives to the comparison.
+    pub fn options(&self) -> Vec<String> {
+        self.recipe.iter().flat_map(|recipe| recipe.options.clone()).collect()
+    }
 }

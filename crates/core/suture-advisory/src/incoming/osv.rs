@@ -210,6 +210,12 @@ impl Package {
     }
 }
 
+/// GitHub's advisories give the type `WEB` to the commits of a fix.
+fn link_to_fix(reference: &Value) -> Option<&str> {
+    let url = text(&reference["url"]);
+    (reference["type"] == "FIX" || reference["type"] == "WEB" && url.contains("/commit")).then_some(url)
+}
+
 pub(super) fn read(file: &Value) -> Result<Published, String> {
     let affected = items(&file["affected"]);
     let packages: Vec<_> = affected.clone().map(Package::read).collect::<Result<_, _>>()?;
@@ -239,6 +245,10 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
         affected: own.flat_map(Package::spans).collect(),
         fixed: fixed.map(|event| event.version().to_owned()).collect(),
         packages: if is_void { Vec::new() } else { packages },
+        commits: items(&file["references"])
+            .filter_map(link_to_fix)
+            .map(|url| url.to_owned().try_into().ok())
+            .collect(),
         ..Published::default()
     };
     Ok(published.scored(

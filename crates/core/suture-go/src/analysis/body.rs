@@ -251,7 +251,11 @@ fn passed(program: &Program<'_, '_>, function: Id, is_result: bool) -> Vec<Place
 }
 
 /// The registers with the parameters or the results of a function, each with the type that it is a part of.
-pub(super) fn typed_registers<'p>(program: &'p Program<'_, '_>, function: Id, is_result: bool) -> Vec<(Place, &'p str)> {
+pub(super) fn typed_registers<'p>(
+    program: &'p Program<'_, '_>,
+    function: Id,
+    is_result: bool,
+) -> Vec<(Place, &'p str)> {
     let symbol = program.symbol(function);
     let signature = program.facts.signature(symbol.address);
     let (mut free, mut places) = (&PASSED[..], Vec::new());

@@ -25,13 +25,15 @@ impl<'p> Analysis<'p, '_> {
     fn field_within(&self, function: Id, at: usize, depth: usize) -> Option<Field<'p>> {
         let (body, depth) = (self.body(function), depth.checked_sub(1)?);
         let (base, mut offset) = body.steps[at].pointer?;
-        let owner = body.origins(at, base).into_iter().find_map(|from| self.pointee(function, from, depth))?;
+        let owner =
+            body.origins(at, base).into_iter().find_map(|from| self.pointee(function, from, depth))?;
         let mut field = Field { owner, name: "", kind: owner };
         for _ in 0..DEPTH_MAX {
             let is_declared = field.kind.contains('.') && !field.kind.starts_with(['[', '*']);
             let layout = self.program.facts.layouts.get(field.kind).filter(|_| is_declared);
             let mut members = layout.into_iter().flat_map(|layout| &layout.members);
-            let Some((name, start, kind)) = members.rfind(|(name, start, _)| !name.is_empty() && *start <= offset)
+            let Some((name, start, kind)) =
+                members.rfind(|(name, start, _)| !name.is_empty() && *start <= offset)
             else {
                 break;
             };
@@ -52,7 +54,9 @@ impl<'p> Analysis<'p, '_> {
             (Action::Call, _) if body.allocates(at) => {
                 let arguments = body.steps[at].reads.iter().flat_map(|place| body.origins(at, *place));
                 let mut symbols = arguments.filter_map(|(from, _)| body.target(from?));
-                Some(names::of_type(self.name(symbols.find(|id| self.program.symbol(*id).kind == Kind::Type)?)))
+                Some(names::of_type(
+                    self.name(symbols.find(|id| self.program.symbol(*id).kind == Kind::Type)?),
+                ))
             }
             (Action::Call, Some(callee)) => passed(callee, true),
             (Action::Load, Some(variable)) => self.type_of(variable).strip_prefix('*'),

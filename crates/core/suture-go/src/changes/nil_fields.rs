@@ -62,7 +62,8 @@ pub(super) fn compare(edits: &Edits<'_, '_>) -> Vec<Refusal> {
 
 /// Whether a field gets an address, or the result of a call.
 fn sets_pointer(output: &Output<'_>) -> bool {
-    matches!(output.sink, Sink::Field(_)) && output.inputs.iter().any(|input| matches!(input, Input::Symbol(_)))
+    matches!(output.sink, Sink::Field(_))
+        && output.inputs.iter().any(|input| matches!(input, Input::Symbol(_)))
 }
 
 /// How often a function loads a field, and how often it compares it with nil.

@@ -78,7 +78,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
     })
 }
 
-/// Whether a hook calls a function again, or uses one of its variables.
+/// Whether a hook calls a function again, uses one of its variables, or calls the new function that sets one for it.
 fn is_repaired(edits: &Edits<'_, '_>, function: Id) -> bool {
     let old = &edits.sides[0];
     let is_state = |id: &Id| {
@@ -86,9 +86,18 @@ fn is_repaired(edits: &Edits<'_, '_>, function: Id) -> bool {
     };
     let successor = edits.all.iter().filter(|edit| edit.ids[0] == function).map(|edit| edit.ids[1]);
     let new = &edits.sides[1];
+    let sets_variable = |id| {
+        new.is_function(id)
+            && !names::is_standard(new.name(id))
+            && new
+                .targets(id)
+                .filter(|target| new.is_variable(*target))
+                .any(|variable| new.body(id).steps_with(variable).any(|at| new.modifies((id, at))))
+    };
     let added = successor
         .flat_map(|id| new.targets(id))
-        .filter(|id| new.is_variable(*id) && edits.pairs.old_of(*id).is_none());
+        .filter(|id| new.is_variable(*id) || sets_variable(*id))
+        .filter(|id| edits.pairs.old_of(*id).is_none());
     let known = old.targets(function).filter(is_state).chain([function]).map(|id| old.name(id));
     known.chain(added.map(|id| new.name(id))).any(|name| edits.hooked.contains(name))
 }

@@ -24,8 +24,6 @@ pub enum GoError {
     OtherLanguage { module: String },
     #[error("the patch can't follow the go.mod of {release}: {why}")]
     Requirement { release: String, why: String },
-    #[error("the change that {version} makes to {file} conflicts with the running version")]
-    Conflict { file: String, version: String },
     #[error("{what} is the same in both versions")]
     Unchanged { what: String },
     #[error(
@@ -48,7 +46,6 @@ impl GoError {
             Self::NoModule { .. } => "check the name, and that `go` is 1.21 or later and reaches a module proxy".to_owned(),
             Self::OtherLanguage { .. } => "name an earlier version, or write the fix as a patch".to_owned(),
             Self::Requirement { .. } => "install that release, or choose the files of the fix with `suture build --only`".to_owned(),
-            Self::Conflict { .. } => "port the fix by hand, and give it with --patch".to_owned(),
             Self::Unchanged { .. } => "check the versions; --only takes paths inside the module, such as http2/frame.go".to_owned(),
             Self::NoNamespace => "build as root or with user namespaces, or run `go mod vendor` and patch those files".to_owned(),
         }

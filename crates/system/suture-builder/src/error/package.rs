@@ -149,6 +149,7 @@ impl PackageError {
                 "build it from its own source with --source, or compare two files with `suture diff`"
             }
             Self::ToolMissing { name } if name == "mvn" => "run `apt-get install maven`",
+            Self::ToolMissing { name } if name == "javac" => "run `apt-get install default-jdk-headless`",
             Self::NotRoot => "run it with sudo; nothing is installed in the system itself",
             Self::UnknownDistribution => "build from source with --source, --run and --artifact",
             Self::ToolMissing { .. } => "run `apt-get install mmdebstrap dpkg-dev`",

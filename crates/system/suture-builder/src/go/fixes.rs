@@ -1,15 +1,9 @@
-//! Ports the fix of each vulnerability in a Go program by itself, and finds the fixes that can go live together.
-//!
-//! ```text
-//!  FixLocation ─► candidates ─► search ─► merge ─► one diff ─► build and comparison
-//!                                 ▲                                   │
-//!                                 └────────────── blame ◄─────────────┘
-//! ```
+//! The [`Ports`] of a Go program.
 
 mod blame;
 mod candidate;
+mod hooks;
 mod merge;
-mod search;
 mod source;
 mod trees;
 
@@ -17,48 +11,47 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use suture_advisory::incoming::FixLocation;
+use suture_advisory::recipe::Take;
 use suture_delta::report::Report;
+use suture_text::page::counted;
 
-pub use self::blame::Complaint;
 use self::candidate::Candidate;
 use self::merge::Merger;
-use self::search::Search;
 use self::trees::Trees;
 use super::recipe::Recipe;
 use super::versions::ModuleFix;
 use crate::error::BuildError;
+use crate::ports::blame::{Complaint, Match, Place, failures};
+use crate::ports::commits::Repositories;
+use crate::ports::search::Search;
+use crate::ports::{FixState, Ports, Trial};
+use crate::{Builds, Order, Pair};
 
-/// What has become of one fix.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FixState {
-    /// The last trial that passed contains it, as the change with this number.
-    Accepted(usize),
-    /// No source file of the program mentions a vulnerable function.
-    Unused,
-    /// It can't go live, for this reason.
-    Refused(String),
-}
-
-/// The fixes of one program. The caller builds each trial, and reports the result.
+/// The fixes of one program.
 pub struct GoFixes<'a> {
     trees: Trees<'a>,
     merger: Merger,
     candidates: Vec<Candidate>,
     /// For each fix, its state if no build is needed to know it.
     settled: Vec<Option<FixState>>,
+    drafts: Vec<Option<Take>>,
     search: Search,
+    order: Order<'a>,
+    /// The build without a fix is made for the first trial.
+    builds: Option<Builds>,
 }
 
 impl<'a> GoFixes<'a> {
     /// Fetches the releases with these fixes, each named with its module. `source` is the tree of the main module.
     pub fn fetch(
         recipe: Recipe<'a>,
+        order: Order<'a>,
         source: Option<&'a Path>,
         fixes: &[(String, FixLocation)],
         on_step: &mut dyn FnMut(&str),
     ) -> Self {
         let (mut trees, mut announced) = (Trees::new(recipe, source), BTreeSet::new());
-        let (mut options, mut settled) = (Vec::new(), Vec::new());
+        let (mut options, mut settled, mut git) = (Vec::new(), Vec::new(), Repositories::default());
         for (module, fix) in fixes {
             if announced.insert((module, &fix.version)) {
                 on_step(&format!("fetching {module} {}", fix.version));
@@ -66,40 +59,68 @@ impl<'a> GoFixes<'a> {
             let found = if fix.is_folded && trees.never_uses(&fix.functions) {
                 Err(FixState::Unused)
             } else {
-                Candidate::all(&mut trees, module, fix).map_err(FixState::Refused)
+                Candidate::all(&mut trees, module, fix, &mut git).map_err(FixState::Refused)
             };
             settled.push(found.as_ref().err().cloned());
             options.push(found.unwrap_or_default());
         }
-        let candidates = Vec::from_iter(options.iter().flatten().cloned().collect::<BTreeSet<_>>());
-        let numbers =
-            |all: &Vec<_>| all.iter().filter_map(|one| candidates.binary_search(one).ok()).collect();
-        let search = Search::new(options.iter().map(numbers).collect());
-        Self { trees, merger: Merger::default(), candidates, settled, search }
+        let draft = |all: &Vec<Candidate>| {
+            let drafts = all.iter().filter_map(|one| one.draft(&trees.running(&one.module).ok()?));
+            drafts.filter(|take| !take.files.is_empty()).min_by_key(|take| take.files.len())
+        };
+        let (drafts, (search, candidates)) = (options.iter().map(draft).collect(), Search::among(&options));
+        Self { trees, merger: Merger::default(), candidates, settled, drafts, search, order, builds: None }
     }
+}
 
-    /// The numbers of the changes to build next, or `None` once each fix is decided.
-    pub fn next_trial(&mut self) -> Option<BTreeSet<usize>> {
+impl Ports for GoFixes<'_> {
+    fn next_trial(&mut self) -> Option<BTreeSet<usize>> {
         let Self { search, merger, candidates, .. } = self;
         search.next(&mut |trial| merger.check(&chosen(candidates, trial)).map_err(|error| error.to_string()))
     }
 
-    /// The diff of a trial.
-    pub fn fix(&mut self, trial: &BTreeSet<usize>) -> Result<ModuleFix, BuildError> {
-        self.merger.fix(&mut self.trees, &chosen(&self.candidates, trial))
-    }
-
-    /// Takes the result of a trial. It has passed if there is no complaint.
-    pub fn report(&mut self, trial: &BTreeSet<usize>, complaints: &[Complaint]) {
-        if complaints.is_empty() {
-            return self.search.accept(trial);
+    fn build(
+        &mut self,
+        trial: &BTreeSet<usize>,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<Trial<(Pair, ModuleFix)>, BuildError> {
+        let mut fix = self.merger.fix(&mut self.trees, &chosen(&self.candidates, trial))?;
+        if fix.diff.is_empty() {
+            return Ok(Trial::Unchanged);
         }
-        let failures = blame::failures(&self.candidates, &self.search.untried(trial), complaints);
-        self.search.fail(failures);
+        let builds = match &mut self.builds {
+            Some(builds) => builds,
+            none => none.insert(Builds::start_sandboxed(self.order, &fix.diff, &mut |stage| {
+                on_step(&stage.to_string());
+            })?),
+        };
+        on_step(&format!("building with {}", counted(trial.len(), "change")));
+        let pair = builds.with(&fix.diff, &mut |_| ());
+        match pair.and_then(|pair| fix.add_newly_linked(&pair.old, &pair.new).map(|()| pair)) {
+            Ok(pair) => Ok(Trial::Passed((pair, fix))),
+            Err(BuildError::SameArtifact { .. }) => Ok(Trial::Unchanged),
+            Err(error) => Complaint::of_error(error).map(Trial::Failed),
+        }
     }
 
-    /// Whether a comparison names a changed function in the files of this change.
-    pub fn shows_in(&self, number: usize, report: &Report) -> bool {
+    fn options(&self, change: usize) -> &[String] {
+        &self.candidates[change].options
+    }
+
+    fn report(&mut self, trial: &BTreeSet<usize>, complaints: &[Complaint]) {
+        let all = &self.candidates;
+        let rate = |number: usize, place: &Place| {
+            all[number].files.iter().map(|file| blame::rate(place, file)).max().unwrap_or(Match::None)
+        };
+        let containing = |number| (0..all.len()).filter(|other| all[*other].contains(&all[number])).collect();
+        self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &containing));
+    }
+
+    fn draft(&self, fix: usize) -> Option<Take> {
+        self.drafts[fix].clone()
+    }
+
+    fn shows_in(&self, number: usize, report: &Report) -> bool {
         let is_in = |file: &candidate::FileChange| {
             report.changed.iter().any(|function| {
                 blame::is_of_package(&function.name, &file.package)
@@ -109,8 +130,7 @@ impl<'a> GoFixes<'a> {
         self.candidates[number].files.iter().any(is_in)
     }
 
-    /// The state of each fix, after the last trial.
-    pub fn states(&self) -> Vec<FixState> {
+    fn states(&self) -> Vec<FixState> {
         let searched = |fix| self.search.result(fix).map_or_else(FixState::Refused, FixState::Accepted);
         self.settled
             .iter()

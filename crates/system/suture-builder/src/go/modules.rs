@@ -39,7 +39,8 @@ pub(super) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> 
     if module == STANDARD {
         go.env("GOTOOLCHAIN", version).args(["env", "-json", "GOROOT", "GOVERSION"]);
     } else {
-        go.args(["mod", "download", "-json", &name]);
+        // A pinned toolchain would refuse even to download a release for a newer Go.
+        go.env("GOTOOLCHAIN", "auto").args(["mod", "download", "-json", &name]);
     }
     let mut run =
         Run::start(&mut go, FETCH_TIMEOUT, Leftovers::Kill).map_err(|why| failed(&format!("`go` {why}")))?;

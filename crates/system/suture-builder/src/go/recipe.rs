@@ -66,9 +66,18 @@ impl<'d> Recipe<'d> {
 
     /// The command, for the tree of its main module or for one that [`Self::write_tree`] has made.
     pub fn command(&self, has_own_tree: bool) -> Result<String, BuildError> {
+        self.stamped_command(has_own_tree, &[])
+    }
+
+    /// The same, with values for string variables that the program doesn't record.
+    pub(crate) fn stamped_command(
+        &self,
+        has_own_tree: bool,
+        stamps: &[(String, String)],
+    ) -> Result<String, BuildError> {
         let settings = |names: &'static [&str]| {
             let named = self.info.settings().filter(move |(name, _)| names.contains(name));
-            named.map(|(name, value)| (name, unquoted(value)))
+            named.map(|(name, value)| (name, as_given(name, &unquoted(value))))
         };
         let word = |(name, value): (&str, String)| format!("{name}={}", plain_or_quoted(&value));
         let toolchain = ("GOTOOLCHAIN", self.info.toolchain().to_owned());
@@ -78,15 +87,20 @@ impl<'d> Recipe<'d> {
         words.extend((!has_own_tree).then(|| "-mod=mod".to_owned()));
         words.extend(settings(&FLAGS).map(word));
         // With -trimpath, Go doesn't record the linker's options.
-        let unrecorded = self
-            .stripping
-            .filter(|_| self.info.setting("-trimpath").is_some() && self.info.setting("-ldflags").is_none());
-        words.extend(unrecorded.map(|options| word(("-ldflags", options.to_owned()))));
+        let stamps = stamps.iter().map(|(name, value)| {
+            let quote = if value.contains('"') { '\'' } else { '"' };
+            format!("-X {quote}{name}={value}{quote}")
+        });
+        let options: Vec<_> = self.stripping.map(str::to_owned).into_iter().chain(stamps).collect();
+        let is_unrecorded =
+            self.info.setting("-trimpath").is_some() && self.info.setting("-ldflags").is_none();
+        let unrecorded = (is_unrecorded && !options.is_empty()).then(|| ("-ldflags", options.join(" ")));
+        words.extend(unrecorded.clone().map(word));
         let [artifact, package] =
             [&self.artifact().to_string_lossy(), self.info.package().unwrap_or_default()]
                 .map(plain_or_quoted);
         let command = format!("{} -o {artifact} {package}", words.join(" "));
-        let mut recorded = settings(&VARIABLES).chain(settings(&FLAGS)).chain([toolchain]);
+        let mut recorded = settings(&VARIABLES).chain(settings(&FLAGS)).chain([toolchain]).chain(unrecorded);
         match recorded.find(|(name, value)| !super::flags::is_allowed(name, value)) {
             Some((name, _)) => Err(GoError::DoubtfulSetting { name: name.to_owned(), command }.into()),
             None => Ok(command),
@@ -148,6 +162,15 @@ impl<'d> Recipe<'d> {
                 .fold(format!("go {toolchain}\n"), |lines, one| lines + "godebug " + one + "\n"),
         }
     }
+}
+
+/// A recorded setting without the tag that `GOFIPS140` adds by itself.
+fn as_given(name: &str, value: &str) -> String {
+    value
+        .split(',')
+        .filter(|tag| name != "-tags" || !tag.starts_with("fips140v"))
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 /// Go quotes a value that has a space or a quote.

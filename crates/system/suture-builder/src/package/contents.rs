@@ -52,6 +52,12 @@ impl Contents {
     /// The reason for a file that says nothing about itself.
     pub const UNIDENTIFIED: &str = "no package and no record names its version";
 
+    /// Reads a jar, a program or a library.
+    pub fn of_file(content: &[u8], path: &str) -> Self {
+        let jar = Jar::open(content, content.len() as u64).ok().filter(|_| crate::is_jar(content));
+        jar.map_or_else(|| Self::of_elf(&content, content.len() as u64), |jar| Self::of_jar(&jar, path))
+    }
+
     /// Reads a program or a library of `len` bytes.
     pub fn of_elf(file: &dyn ReaderAt, len: u64) -> Self {
         let mut found = Self::blank();

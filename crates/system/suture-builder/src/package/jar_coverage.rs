@@ -47,15 +47,31 @@ impl Jars {
         source: Option<&DebianSource>,
         origins: Origins<'_>,
     ) -> Result<Coverage, BuildError> {
-        let failed = || BuildError::doing("comparing the dependencies of the jar");
-        let unknown = || failed()(std::io::Error::other("its release is unknown"));
-        let Some(Shipped { package, version, update: Some(to), .. }) = &self.pair.provenance.package else {
-            return Err(unknown());
-        };
+        let [package, _, to] = self.releases()?;
         if let Some(DebianSource(package)) = source {
             return watched(&mut |_| (), |watch, _| debian::of_binary_update(watch, package, to, origins));
         }
-        let path = self.path.to_string_lossy();
+        let raised = self.raised_dependencies(origins)?;
+        let why = || {
+            format!(
+                "the fix may be in {}, which {package} {to} requires and the patch doesn't contain",
+                listed(&raised, 3)
+            )
+        };
+        Ok(Coverage { otherwise: (!raised.is_empty()).then(why), ..Coverage::default() })
+    }
+
+    /// The name, the old version and the new version.
+    fn releases(&self) -> Result<[&str; 3], BuildError> {
+        match &self.pair.provenance.package {
+            Some(Shipped { package, version, update: Some(to), .. }) => Ok([package, version, to]),
+            _ => Err(unknown()),
+        }
+    }
+
+    /// The jars that the new release of Maven requires in other versions, if their changes may concern it.
+    pub(super) fn raised_dependencies(&self, origins: Origins<'_>) -> Result<Vec<String>, BuildError> {
+        let ([package, version, to], path) = (self.releases()?, self.path.to_string_lossy());
         let classifier = super::contents::classifier(&path, version)
             .map(|name| format!(":jar:{name}"))
             .unwrap_or_default();
@@ -73,16 +89,16 @@ impl Jars {
             };
             suture_classes::calls_changed_code(&self.pair.new, [&old, &new]) == Some(false)
         };
-        let raised: Vec<_> =
-            after?.difference(&before?).filter(|name| !is_unaffected_sibling(name)).cloned().collect();
-        let why = || {
-            format!(
-                "the fix may be in {}, which {package} {to} requires and the patch doesn't contain",
-                listed(&raised, 3)
-            )
-        };
-        Ok(Coverage { otherwise: (!raised.is_empty()).then(why), ..Coverage::default() })
+        Ok(after?.difference(&before?).filter(|name| !is_unaffected_sibling(name)).cloned().collect())
     }
+}
+
+fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
+    BuildError::doing("comparing the dependencies of the jar")
+}
+
+fn unknown() -> BuildError {
+    failed()(std::io::Error::other("its release is unknown"))
 }
 
 /// The names of the jars that Maven has put beside this one.

@@ -1,4 +1,4 @@
-//! Two published versions of a jar, of Debian or of a Maven repository. Nothing has to be built.
+//! Two published versions of a jar, of Debian or of a Maven repository. Only a patch of its source needs a compiler.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,15 +9,16 @@ use tempfile::TempDir;
 use super::debian::{self, Debian};
 use super::distribution::Origins;
 use super::maven::Coordinates;
+use super::maven::rebuild::Rebuilder;
 use super::program::{Program, program_of};
 use super::watched;
 use crate::error::{BuildError, PackageError};
 use crate::provenance::{Provenance, Shipped};
-use crate::{Pair, Stage, running};
+use crate::{Pair, Stage};
 
 /// A provenance has one of these as its command, and then the name of the old version.
 const BY_APT: &str = "apt-get download ";
-const BY_MAVEN: &str = "mvn dependency:copy -Dartifact=";
+pub(super) const BY_MAVEN: &str = "mvn dependency:copy -Dartifact=";
 
 /// Where a jar is published.
 #[derive(Debug)]
@@ -36,6 +37,21 @@ pub struct Jars {
     /// The path of the old one. The jars that it uses lie beside it.
     pub path: PathBuf,
     _directory: Option<TempDir>,
+}
+
+impl Jars {
+    pub(super) fn new(pair: Pair, path: PathBuf, directory: TempDir) -> Self {
+        Self { pair, path, _directory: Some(directory) }
+    }
+
+    /// A jar of Maven, without and with a patch of its sources jar. `running` is its content, if that is known.
+    pub fn patched(
+        coordinates: Coordinates,
+        running: Option<Vec<u8>>,
+        patch: &[u8],
+    ) -> Result<Self, BuildError> {
+        Rebuilder::new(coordinates, running)?.with_patch(patch)
+    }
 }
 
 impl Release {
@@ -116,15 +132,10 @@ impl Release {
                     tempfile::tempdir().map_err(BuildError::doing("making a temporary directory"))?;
                 let (path, new) =
                     watched(&mut |_| (), |watch, _| coordinates.fetch(watch, to, directory.path()))?;
-                let mut old = std::fs::read(&path).map_err(BuildError::doing("fetching the jars"))?;
+                let old = coordinates.as_running(&path, runs.as_deref())?;
                 let artifact = PathBuf::from(path.file_name().unwrap_or_default());
-                if let Some(runs) = runs {
-                    let why = || running::difference(&old, &runs).unwrap_or_default();
-                    old = running::as_twin(&old, &runs)
-                        .ok_or_else(|| PackageError::OtherJar { jar: coordinates.to_string(), why: why() })?;
-                }
                 let pair = pair(shipped, format!("{BY_MAVEN}{coordinates}"), &artifact, old, new);
-                Ok(Jars { pair, path, _directory: Some(directory) })
+                Ok(Jars::new(pair, path, directory))
             }
         }
     }
@@ -141,7 +152,7 @@ pub fn source_change(from: &Component, to: &str, origins: Origins<'_>) -> Result
 }
 
 /// The old jar stands for the source, and the new one for the fix.
-fn pair(shipped: Shipped, command: String, artifact: &Path, old: Vec<u8>, new: Vec<u8>) -> Pair {
+pub(super) fn pair(shipped: Shipped, command: String, artifact: &Path, old: Vec<u8>, new: Vec<u8>) -> Pair {
     let built =
         Provenance::of_package(&|_| None, (shipped, &old), ("", Path::new(""), artifact), &new, (&old, &new));
     Pair {

@@ -1,5 +1,10 @@
 //! Fetches jars with `mvn`, so that the user's mirrors and logins count.
 
+pub(super) mod fixes;
+mod javac;
+pub(super) mod rebuild;
+mod sources;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -9,10 +14,10 @@ use suture_classes::jar::Jar;
 use suture_fleet_api::software::Component;
 
 use super::contents::{Contents, classifier};
-use super::tool;
+use super::{tool, watched};
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
-use crate::patch;
+use crate::{patch, running};
 
 const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0";
 
@@ -64,6 +69,28 @@ impl Coordinates {
         format!("{}.jar", [&self.0[1..], self.1.as_slice()].concat().join("-"))
     }
 
+    /// Its entry among the dependencies of a POM.
+    fn element(&self, is_transitive: bool) -> String {
+        const ALONE: &str =
+            "<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>";
+        let ([group, artifact, version], classifier) = (&self.0, self.1.as_deref().unwrap_or_default());
+        format!(
+            "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId><version>{version}</version>\
+             <classifier>{classifier}</classifier>{}</dependency>",
+            if is_transitive { "" } else { ALONE }
+        )
+    }
+
+    /// The content that runs, if it has the code of the published jar at `path`. Without one, that jar.
+    pub(super) fn as_running(&self, path: &Path, runs: Option<&[u8]>) -> Result<Vec<u8>, BuildError> {
+        let published = std::fs::read(path).map_err(BuildError::doing("fetching the jars"))?;
+        let Some(runs) = runs else { return Ok(published) };
+        running::as_twin(&published, runs).ok_or_else(|| {
+            let why = running::difference(&published, runs).unwrap_or_default();
+            PackageError::OtherJar { jar: self.to_string(), why }.into()
+        })
+    }
+
     /// Puts this jar with those that it needs into a directory. Returns its path, and the content of the version `to`.
     pub(super) fn fetch(
         &self,
@@ -72,15 +99,8 @@ impl Coordinates {
         into: &Path,
     ) -> Result<(PathBuf, Vec<u8>), BuildError> {
         let fixed = self.in_version(to)?;
-        let [group, artifact, version] = &self.0;
-        let classifier = self.1.as_deref().unwrap_or_default();
-        let project = format!(
-            "<project><modelVersion>4.0.0</modelVersion><groupId>suture</groupId><artifactId>fix</artifactId><version>1</version>\
-             <dependencies><dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId><version>{version}</version>\
-             <classifier>{classifier}</classifier></dependency></dependencies></project>"
-        );
         let failed = || BuildError::doing("fetching the jars");
-        std::fs::write(into.join("pom.xml"), project).map_err(failed())?;
+        write_project(&self.element(true), into)?;
         copy(watch, &["copy-dependencies", "copy"], &fixed.to_string(), into)?
             .map_err(|said| self.missing(to, said))?;
         let new = std::fs::read(into.join(fixed.file())).map_err(failed())?;
@@ -141,18 +161,43 @@ pub(super) fn coordinates(Component { name, version, .. }: &Component, path: &st
     format!("{name}:{version}{}", classifier.unwrap_or_default())
 }
 
-/// Runs goals of the plugin. The inner error is what Maven says.
+fn write_project(dependencies: &str, into: &Path) -> Result<(), BuildError> {
+    let project = format!(
+        "<project><modelVersion>4.0.0</modelVersion><groupId>suture</groupId><artifactId>fix</artifactId><version>1</version>\
+         <dependencies>{dependencies}</dependencies></project>"
+    );
+    std::fs::write(into.join("pom.xml"), project).map_err(BuildError::doing("fetching the jars"))
+}
+
+fn copy_dependencies(dependencies: &str, into: &Path) -> Result<Result<(), String>, BuildError> {
+    write_project(dependencies, into)?;
+    watched(&mut |_| (), |watch, _| maven(watch, &[format!("{PLUGIN}:copy-dependencies")], into))
+}
+
+/// Runs goals of the plugin.
 fn copy(
     watch: &Watch,
     goals: &[&str],
     artifact: &str,
     into: &Path,
 ) -> Result<Result<(), String>, BuildError> {
+    let goals = goals.iter().map(|goal| format!("{PLUGIN}:{goal}"));
+    maven(watch, &goals.chain([format!("-Dartifact={artifact}")]).collect::<Vec<_>>(), into)
+}
+
+/// The inner error is what Maven says.
+fn maven(
+    watch: &Watch,
+    arguments: &[impl AsRef<std::ffi::OsStr>],
+    into: &Path,
+) -> Result<Result<(), String>, BuildError> {
     // Maven takes options and extensions from the nearest such directory, which anybody could make in /tmp.
     std::fs::create_dir_all(into.join(".mvn")).map_err(BuildError::doing("fetching the jars"))?;
     let mut command = Command::new("mvn");
     command.args(["--batch-mode", "--quiet", "--strict-checksums", "-DoutputDirectory=."]);
-    command.arg(format!("-Dartifact={artifact}")).args(goals.iter().map(|goal| format!("{PLUGIN}:{goal}")));
+    // A download ends before the optimising compiler pays off.
+    let options = format!("-XX:TieredStopAtLevel=1 {}", std::env::var("MAVEN_OPTS").unwrap_or_default());
+    command.args(arguments).env("MAVEN_OPTS", options);
     let output = tool::output(watch, command.current_dir(into))?;
     if output.status.success() {
         return Ok(Ok(()));

@@ -1,33 +1,26 @@
-//! Builds a Go program with as many of its fixes as can go live together.
+//! Builds a Go program or a jar with as many of its fixes as can go live together.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use suture_builder::{BuildError, Builds, Complaint, FixState, GoFixes, Order, Pair};
+use suture_builder::{Complaint, FixState, Pair, Ports, Trial};
 use suture_proposal::update::Fate;
 
-use super::{Built, Observer, Outcome, compare, stages};
+use super::{Built, Observer, Outcome, Ported, compare, obstacles};
 use crate::Failure;
 use crate::builds::failure;
-use crate::comparison::Settings;
+use crate::comparison::{Choices, Compared, Settings};
 
 const UNCHANGED: &str =
     "the fixed version changes no code of the program, so a patch can't contain its fix; see the advisory";
 
 pub(super) struct Trials<'a> {
-    pub(super) fixes: GoFixes<'a>,
-    pub(super) order: Order<'a>,
+    pub(super) fixes: &'a mut dyn Ports,
     pub(super) artifact: &'a Path,
     pub(super) settings: &'a Settings,
     pub(super) observer: &'a mut dyn Observer,
-    /// The build without a fix is made for the first trial.
-    pub(super) builds: Option<Builds>,
-}
-
-enum Trial {
-    Live(Box<(Built, Pair)>),
-    Unchanged,
-    Failed(Vec<Complaint>),
+    /// The JVMs that say which conditions of a trial hold.
+    pub(super) witnesses: &'a [i32],
 }
 
 impl Trials<'_> {
@@ -35,7 +28,7 @@ impl Trials<'_> {
         let (mut best, mut accepted) = (None, BTreeSet::new());
         while let Some(changes) = self.fixes.next_trial() {
             best = match self.trial(&changes)? {
-                Trial::Live(result) => Some(*result),
+                Trial::Passed(result) => Some(result),
                 Trial::Unchanged => None,
                 Trial::Failed(complaints) => {
                     self.fixes.report(&changes, &complaints);
@@ -52,51 +45,62 @@ impl Trials<'_> {
                 // An inlined function shows only in its callers, which another fix may have changed.
                 let shows = accepted.len() == 1
                     || self.fixes.shows_in(*change, &built.whole.report)
-                    || matches!(self.trial(&[*change].into())?, Trial::Live(_));
+                    || matches!(self.trial(&[*change].into())?, Trial::Passed(_));
                 has_effect.insert(*change, shows);
             }
         }
-        let fate = |state| match state {
-            FixState::Accepted(change) if has_effect.get(&change) == Some(&true) => Fate::Live,
-            FixState::Accepted(_) => Fate::Open(UNCHANGED.to_owned()),
-            FixState::Unused => Fate::NotInProgram,
-            FixState::Refused(why) => Fate::Open(why),
+        let result = |(fix, state)| {
+            let (fate, draft) = match state {
+                FixState::Accepted(change) if has_effect.get(&change) == Some(&true) => (Fate::Live, None),
+                FixState::Accepted(_) => (Fate::Open(UNCHANGED.to_owned()), None),
+                FixState::Unused => (Fate::NotInProgram, None),
+                FixState::Refused(why) => (Fate::Open(why), self.fixes.draft(fix)),
+            };
+            Ported { fate, draft }
         };
-        let fates = self.fixes.states().into_iter().map(fate).collect();
-        Ok(Outcome::Ported(fates, best.map(|(built, _)| Box::new(built))))
+        let results = self.fixes.states().into_iter().enumerate().map(result).collect();
+        Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
     }
 
-    fn trial(&mut self, changes: &BTreeSet<usize>) -> Result<Trial, Failure> {
-        let failed = |error| failure(&error);
-        let mut fix = self.fixes.fix(changes).map_err(failed)?;
-        if fix.diff.is_empty() {
-            return Ok(Trial::Unchanged);
-        }
-        let builds = match &mut self.builds {
-            Some(builds) => builds,
-            none => none.insert(
-                Builds::start_sandboxed(self.order, &fix.diff, &mut stages(self.observer)).map_err(failed)?,
-            ),
+    fn trial(&mut self, changes: &BTreeSet<usize>) -> Result<Trial<(Built, Pair)>, Failure> {
+        let options = changes.iter().flat_map(|change| self.fixes.options(*change)).cloned();
+        let choices = match Choices::read(&Vec::from_iter(options.collect::<BTreeSet<_>>())) {
+            Ok(choices) => choices,
+            Err(why) => return Ok(Trial::Failed(vec![Complaint::about("", why)])),
         };
-        self.observer.step(&match changes.len() {
-            1 => "building with one change".to_owned(),
-            count => format!("building with {count} changes"),
-        });
-        let pair = builds.with(&fix.diff, &mut |_| ());
-        let pair = match pair.and_then(|pair| fix.add_newly_linked(&pair.old, &pair.new).map(|()| pair)) {
-            Ok(pair) => pair,
-            Err(BuildError::SameArtifact { .. }) => return Ok(Trial::Unchanged),
-            Err(error) => return Complaint::of_error(error).map(Trial::Failed).map_err(failed),
+        let (pair, fix) = match self.fixes.build(changes, &mut |what| self.observer.step(what)) {
+            Ok(Trial::Passed(built)) => built,
+            Ok(Trial::Unchanged) => return Ok(Trial::Unchanged),
+            Ok(Trial::Failed(complaints)) => return Ok(Trial::Failed(complaints)),
+            Err(error) => return Err(failure(&error)),
         };
-        let compared = compare(self.artifact, &pair, self.settings, self.observer)?;
-        let complaints = Complaint::of_report(&compared.report);
+        let compared =
+            compare(self.artifact, &pair, &Settings { choices, ..self.settings.clone() }, self.observer)?;
+        let complaints = [Complaint::of_report(&compared.report), self.old_state(&pair, &compared)].concat();
+        tracing::debug!(?changes, ?complaints);
         Ok(match compared.delta {
             _ if !complaints.is_empty() => Trial::Failed(complaints),
             None => Trial::Unchanged,
-            Some(_) => Trial::Live(Box::new((
+            Some(_) => Trial::Passed((
                 Built { fix: Some(fix.diff), raised: fix.raised, ..Built::new(compared) },
                 pair,
-            ))),
+            )),
         })
+    }
+
+    /// The changes that would keep the whole patch from protecting.
+    fn old_state(&self, pair: &Pair, compared: &Compared) -> Vec<Complaint> {
+        if !suture_builder::is_jar(&pair.old) {
+            return compared
+                .report
+                .already_run
+                .iter()
+                .map(|run| Complaint::about(&run.function, run.warning()))
+                .collect();
+        }
+        let holding = compared.delta.iter().flat_map(|delta| obstacles(delta, self.witnesses));
+        holding
+            .map(|held| Complaint::about(&held.function, format!("`{}` {}", held.function, held.why)))
+            .collect()
     }
 }

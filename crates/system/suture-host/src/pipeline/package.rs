@@ -1,10 +1,11 @@
 //! Builds a package of the distribution, or fetches two versions of a published jar.
 
 use suture_builder::{
-    BuildError, Coverage, Fix, Origins, PackageError, PackageOrder, Program, Release, Stage, build_package,
-    package_series,
+    BuildError, Coverage, Fix, JarFixes, Jars, Origins, PackageError, PackageOrder, Program, Release, Stage,
+    build_package, package_series,
 };
 
+use super::fixes::Trials;
 use super::series::Job;
 use super::{Built, Observer, Outcome, Package, PackageFix, Request, single_patch, stages, unsplit};
 use crate::builds::{failure, of_process};
@@ -39,6 +40,9 @@ pub(super) fn run(
         PackageFix::Prepare => {
             let shipped = suture_builder::prepare_package(order, &mut stages(observer)).map_err(failed)?;
             return Ok(Outcome::Prepared(file.clone(), shipped));
+        }
+        PackageFix::Advised { .. } => {
+            return Err(Failure::unexpected("single fixes are ported only into jars"));
         }
         PackageFix::Patches(paths) => (None, paths.as_slice()),
         PackageFix::Version(version) => (Some(version.as_str()), &[][..]),
@@ -78,8 +82,7 @@ fn jar(
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Failure> {
     let PackageFix::Version(to) = &package.fix else {
-        return Err(Failure::usage("a published jar needs no preparation, and takes its fix from another version")
-            .help("give --to VERSION; for a patch, build the jar from its source with --source, --run and --artifact"));
+        return compiled_jar(release, package, request, observer);
     };
     let source = release.debian_source().map_err(|error| failure(&error))?;
     let jars = release.fetch(to, origins, &mut stages(observer)).map_err(|error| failure(&error))?;
@@ -95,6 +98,32 @@ fn jar(
     // Debian answers for all that its jars bundle.
     let raised = if source.is_none() { jars.newly_bundled() } else { Vec::new() };
     Ok(Built { raised, coverage, ..built }.into())
+}
+
+fn compiled_jar(
+    release: Release,
+    package: &Package,
+    request: &Request,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Failure> {
+    let (failed, settings) = (|error| failure(&error), &request.comparison);
+    match (release, &package.fix) {
+        (Release::Maven(name, running), PackageFix::Advised { fixes, witnesses }) => {
+            let fixes = &mut JarFixes::fetch(name, running, fixes, &mut |what| observer.step(what)).map_err(failed)?;
+            let artifact = &fixes.path();
+            observer.artifact(artifact)?;
+            Trials { fixes, artifact, settings, observer, witnesses }.run()
+        }
+        (Release::Maven(name, running), PackageFix::Patches(paths)) if single_patch(paths).is_some() => {
+            let patch = files::read(&paths[0], "the patch")?;
+            observer.step("compiling the changed files of the sources jar");
+            let jars = Jars::patched(name, running, &patch).map_err(failed)?;
+            observer.artifact(&jars.path)?;
+            unsplit(&jars.path, &jars.pair, settings, observer).map(Outcome::from)
+        }
+        _ => Err(Failure::usage("a published jar needs no preparation, and takes its fix from another version")
+            .help("give --to VERSION, or one --patch for a jar of Maven; or build it with --source, --run and --artifact")),
+    }
 }
 
 fn origins(package: &Package) -> Result<Origins<'_>, Failure> {

@@ -43,10 +43,16 @@ pub(super) fn run(
     let series = match fix {
         ProjectFix::Advised(fixes) => {
             suture_builder::require_sandbox().map_err(failed)?;
-            let fixes = GoFixes::fetch(recipe().map_err(failed)?, own_tree.as_deref(), fixes, &mut |what| {
-                observer.step(what);
-            });
-            return Trials { fixes, order, artifact, settings, observer, builds: None }.run();
+            let fixes = &mut GoFixes::fetch(
+                recipe().map_err(failed)?,
+                order,
+                own_tree.as_deref(),
+                fixes,
+                &mut |what| {
+                    observer.step(what);
+                },
+            );
+            return Trials { fixes, artifact, settings, observer, witnesses: &[] }.run();
         }
         ProjectFix::Modules { changes, only } => {
             if recipe().is_err() && suture_builder::has_locked_crates(source) && !only.is_empty() {

@@ -99,6 +99,13 @@ pub enum PackageFix {
     Patches(Vec<PathBuf>),
     /// Another version.
     Version(String),
+    /// The fixes of a jar from Maven. One that is refused is left out.
+    Advised {
+        /// Where each is.
+        fixes: Vec<FixLocation>,
+        /// The JVMs that each fix must protect.
+        witnesses: Vec<i32>,
+    },
 }
 
 /// The only patch, unless the paths are a series.

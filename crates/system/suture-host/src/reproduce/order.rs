@@ -46,7 +46,7 @@ pub(super) fn orders<'a>(
             Some(order) => order.deltas.push((delta, origin.clone())),
             None => orders.push(Order {
                 origin: origin.clone(),
-                patch: if Release::is_recorded(&origin.command) {
+                patch: if Release::is_recorded(&origin.command) && !origin.update.is_empty() {
                     Vec::new()
                 } else {
                     fixes.of(origin, bundle)?

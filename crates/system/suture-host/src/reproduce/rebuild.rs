@@ -41,7 +41,12 @@ pub(super) fn rebuild(
     let (pair, path) = if Release::is_recorded(&recorded.command) {
         let release = Release::recorded(&recorded.command, Path::new(&recorded.artifact));
         let on_stage = &mut |stage| on_step(Step::Building(stage));
-        let fetch = |release: Release| release.fetch(&recorded.update, Origins::default(), on_stage);
+        let fetch = |release| match release {
+            Release::Maven(name, running) if recorded.update.is_empty() => {
+                suture_builder::Jars::patched(name, running, &order.patch)
+            }
+            release => release.fetch(&recorded.update, Origins::default(), on_stage),
+        };
         jars = release.and_then(fetch).map_err(|error| builds::failure(&error))?;
         (&jars.pair, jars.path.as_path())
     } else {

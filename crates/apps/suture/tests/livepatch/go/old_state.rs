@@ -78,6 +78,8 @@ fn results_that_live_on(version: &str) {
         "main.setUp.func1 makes values that main.setUp keeps",
     ];
     assert_eq!(listed(&built, "already_run", &["function", "why"]), expected, "{version}");
+    let waived = pair.try_diff(&["--data=main.setUp.func1=keep"]);
+    assert_eq!(listed(&waived, "already_run", &["function", "why"]), expected[..expected.len() - 1]);
     let mut target = pair.start();
     assert_eq!(target.ask("1000"), "1029");
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));

@@ -110,8 +110,17 @@ abstract class Call { final Semaphore turn = new Semaphore(0), inside = new Sema
     } }
 class Shared extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } String read(String text) { return text«.toUpperCase()|»; } }
 class Hidden extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } private String read(String text) { return text«.toUpperCase()|»; } }
+class Unset { «|int limit;» Unset() { «|if (hashCode() != 0) limit = 5;» } public String toString() { return "" «|+ limit»; } }
+@kotlin.coroutines.jvm.internal.DebugMetadata(l = {«4, 5|5, 6»}) class Suspended { int label;
+    void a(kotlin.coroutines.Continuation next) {} void b(kotlin.coroutines.Continuation next) {} void resume() { if (label == 0) «a|b»(null); else «b|a»(null); } }
+// kotlin/coroutines/Continuation
+public interface Continuation {}
+// kotlin/coroutines/jvm/internal/DebugMetadata
+@java.lang.annotation.Retention(java.lang.annotation.RetentionPolicy.RUNTIME) public @interface DebugMetadata { int[] l(); }
 // app/Links
-class Absent {}
+class Absent extends RuntimeException {}
+class Unlinkable { int get() { try { return hashCode() + «1|2»; } catch (Absent absent) { return 0; } } }
+class Beside { public String toString() { try { return "" + new Unlinkable(); } catch (LinkageError error) { return "«old|new»"; } } }
 class Guard { «|protected boolean admits(String name) { return name.isEmpty(); }» }
 class Bound extends Guard { void report(Absent absent) {} public String toString() { return "" «|+ Optional.of("a").filter(this::admits).isPresent()»; } }
 class Lambdas { final Supplier<String> rule = Lambdas::rule$lambda$«0|1»; private static String rule$lambda$«0|1»() { return "strict"; }
@@ -169,6 +178,30 @@ fn a_patch_that_would_misread_or_lose_state_is_refused() {
     assert_eq!(target.ask("Tries"), "2");
     choose(&pair, "Tries", &["--ignore-symbol=app.Tries.left"]);
     done(&pair, &["apply", "--replace"], &target);
+}
+
+#[test]
+fn only_a_class_in_use_needs_values_for_new_fields_and_the_old_states_of_coroutines() {
+    let pair = hazards();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    for (class, answer, words) in [("Unset", "5", "app.Unset.limit"), ("Suspended", "app.", "wrong place")] {
+        choose(&pair, class, &["--ignore-symbol=app.Unset.limit"]);
+        done(&pair, &["apply"], &target);
+        assert!(target.ask(class).starts_with(answer));
+        done(&pair, &["revert"], &target);
+        refused(&pair, &["apply"], &target, "foreign-data", words);
+    }
+}
+
+#[test]
+fn a_class_that_lacks_its_library_blocks_neither_apply_nor_revert() {
+    let pair = hazards();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    choose(&pair, "Unlinkable Beside", &[]);
+    for (verb, answer) in [("apply", "new"), ("revert", "old"), ("apply", "new")] {
+        done(&pair, &[verb], &target);
+        assert_eq!(target.ask("Beside"), answer);
+    }
 }
 
 #[test]

@@ -7,8 +7,6 @@ use crate::support::{finish, run};
 
 const REFUSED: &str = r#"
 // app/Classes
-class Field { «|Object lock = new Date();» int get() { return «1|lock.hashCode()»; } }
-class Conditional { «|int limit;» Conditional(boolean on) { «|if (on) limit = 5;» } }
 class Overrides extends Thread { «|public void interrupt() {}» }
 class Start { static int limit = Integer.getInteger("limit", «1|2»); }
 class Mutates { static final List<String> ALL = new ArrayList<>(); «|static final String MORE = "more".trim(); static { ALL.add(MORE); }» }
@@ -46,8 +44,6 @@ fn each_cause_is_named() {
     };
     let all = refusals(&[]);
     for expected in [
-        "type-layout-changed app.Field.lock",
-        "type-layout-changed app.Conditional.limit",
         "vtable-changed app.Overrides.interrupt",
         "init-changed app.Start.<clinit>",
         "init-changed app.Mutates.<clinit>",
@@ -78,13 +74,8 @@ fn each_cause_is_named() {
     for harmless in ["Levels.LIMIT", "Cloned.limit", "Saved.depth", "Cycle.text", "Bean.helper"] {
         assert!(!all.iter().any(|refusal| refusal.ends_with(harmless)), "{harmless}: {all:#?}");
     }
-    let fewer = refusals(&[
-        "--type",
-        "app.Conditional=compatible: zero is no limit",
-        "--ignore-symbol",
-        "app.Start.<clinit>",
-    ]);
-    assert_eq!(fewer.len(), all.len() - 2, "{fewer:#?}");
+    let fewer = refusals(&["--ignore-symbol", "app.Start.<clinit>"]);
+    assert_eq!(fewer.len(), all.len() - 1, "{fewer:#?}");
 
     let whole = std::fs::read(&pair.new).unwrap();
     std::fs::write(&pair.new, &whole[..whole.len() / 2]).unwrap();
@@ -117,4 +108,16 @@ fn the_version_number_of_a_release_may_stay() {
         ran.exit == Some(0) && ran.json["notes"].to_string().contains("keeps the version number"),
         "{ran:?}"
     );
+}
+
+#[test]
+fn a_version_stamp_may_stay_but_no_setting_beside_it() {
+    let pair = jars("\n// app/Classes\nclass Gate { int limit() { return «1|2»; } }\n", 8);
+    let exit_with = |line: &str| {
+        let script =
+            "echo $0 | tee NOTICE > app-version.properties; zip -q app.new.jar NOTICE app-version.properties";
+        run(Command::new("sh").args(["-ec", script, line]).current_dir(pair.directory()));
+        pair.try_diff(&[]).exit
+    };
+    assert_eq!(["commitId=0a1b", "strict=true"].map(exit_with), [Some(0), Some(3)]);
 }

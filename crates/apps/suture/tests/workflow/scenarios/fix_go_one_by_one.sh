@@ -30,7 +30,6 @@ located() {
   EDIT=".affected[0].ecosystem_specific.imports = [{path: \"example.org/$2\", symbols: [\"$4\"]}]" \
     advisory "CVE-2099-000$1" Go "example.org/$2" 0 "$3"
 }
-states() { json "[.verdicts | sort_by(.id)[].state] | join(\" \") == \"$*\""; }
 
 go_module example.org/sizes v1.0.0 <<< 'package sizes; func Step() int { return 1 }; func Limit() int { return 9 }'
 release v1.0.0 old old

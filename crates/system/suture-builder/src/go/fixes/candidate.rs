@@ -1,22 +1,21 @@
 //! The source changes that each contain the whole fix of a vulnerability.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 
 use semver::Version;
 use suture_advisory::incoming::FixLocation;
+use suture_advisory::recipe::{Releases, Take};
 
 use super::source;
-use super::trees::{ModulePath, Trees, Versions};
+use super::trees::{Module, ModulePath, Trees, Versions};
 use crate::error::{BuildError, GoError};
 use crate::go::files::{built_from, is_go};
 use crate::go::modules::{self, STANDARD, number};
 use crate::go::versions::{ModuleChange, ModuleFix, Target};
-
-/// The content of a file, if it exists.
-pub(super) type Content = Option<Rc<[u8]>>;
+use crate::ports::changes::{Changes, Port, read, take_of};
+use crate::ports::commits::Repositories;
+use crate::ports::text::Content;
 
 /// How a change reaches the running version. All upgrades are applied before the first backport.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +24,8 @@ pub(super) enum Method {
     Upgrade,
     /// What the fixing release has changed in them is merged into the running version.
     Backport,
+    /// Its commits or its recipe are merged into the running version.
+    Pick,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +33,11 @@ pub(super) struct Candidate {
     pub(super) method: Method,
     pub(super) module: String,
     version: Version,
+    /// The release before its change, unless that is the running one.
+    before: Option<Version>,
+    pub(super) options: Vec<String>,
+    /// The directory and the name of a function that must run after the switch.
+    pub(super) hook: Option<(PathBuf, String)>,
     /// The packages that it covers, changed or not, each with the new version of its module.
     pub(super) packages: BTreeMap<ModulePath, Version>,
     /// The files whose content changes, or whose meaning does in a newer language.
@@ -57,17 +63,26 @@ pub(super) struct FileChange {
 
 impl Candidate {
     /// The candidates for a fix, the best first, or why there is none.
-    pub(super) fn all(trees: &mut Trees<'_>, module: &str, fix: &FixLocation) -> Result<Vec<Self>, String> {
+    pub(super) fn all(
+        trees: &mut Trees<'_>,
+        module: &str,
+        fix: &FixLocation,
+        git: &mut Repositories,
+    ) -> Result<Vec<Self>, String> {
         let unchanged = format!(
             "{module} {} changes no code that its advisory names, so a patch can't contain the fix; see the advisory",
             fix.version
         );
         let module = if module == "stdlib" { STANDARD } else { module };
+        let picked = Self::pick(trees, module, fix, git);
+        if fix.recipe.is_some() {
+            return picked.map(Vec::from_iter).map_err(|error| error.to_string());
+        }
         let upgrade = Self::upgrade(trees, module, &fix.version, &fix.packages);
         if matches!(&upgrade, Ok(Some(upgrade)) if upgrade.files.is_empty()) {
             return Err(unchanged);
         }
-        let mut all = vec![upgrade, Self::backport(trees, module, fix)];
+        let mut all = vec![Ok(picked.unwrap_or_default()), upgrade, Self::backport(trees, module, fix)];
         if module != STANDARD && !fix.packages.is_empty() {
             all.push(Self::upgrade(trees, module, &fix.version, &BTreeSet::new()));
         }
@@ -77,6 +92,50 @@ impl Candidate {
         let elsewhere =
             || format!("its fix can't be told from the other changes up to version {}", fix.version);
         if found.is_empty() { Err(why.unwrap_or_else(elsewhere)) } else { Ok(found) }
+    }
+
+    /// The start of a recipe that takes the same files of its own module.
+    pub(super) fn draft(&self, running: &str) -> Option<Take> {
+        let before = self.before.clone().or(number(&self.module, running).ok())?;
+        let files = self.files.iter().filter(|file| file.owner.0 == self.module && file.old != file.new);
+        let releases = Releases::new(&before.to_string(), &self.version.to_string());
+        (self.method != Method::Pick).then(|| take_of(releases, files.map(|file| &file.path)))
+    }
+
+    fn pick(
+        trees: &mut Trees<'_>,
+        module: &str,
+        fix: &FixLocation,
+        git: &mut Repositories,
+    ) -> Result<Option<Self>, BuildError> {
+        let upstream = &mut Module(trees, module);
+        let (changes, newest) = match (&fix.recipe, &fix.release) {
+            (Some(recipe), _) => {
+                let releases = recipe.takes.iter().flat_map(|take| &take.releases);
+                let newest = releases.flat_map(|releases| number(module, &releases.to)).max();
+                (Port::new(upstream)?.of_recipe(recipe, git)?, newest)
+            }
+            (None, Some(release)) if !fix.commits.is_empty() => {
+                (Port::new(upstream)?.of_commits(&fix.commits, release, git)?, number(module, release).ok())
+            }
+            _ => return Ok(None),
+        };
+        // That release decides the version of the language, and knows the new settings.
+        let versions = newest.map(|version| (module.to_owned(), modules::spelt(module, &version)));
+        let tree = trees.tree(module, &versions.into_iter().collect())?;
+        let (files, version) = (picked(trees, module, &tree, changes), number(module, &fix.version)?);
+        let hook = fix.recipe.as_ref().and_then(|recipe| recipe.hook());
+        Ok(Some(Self {
+            method: Method::Pick,
+            module: module.to_owned(),
+            packages: files.iter().map(|file| (file.owner.clone(), version.clone())).collect(),
+            version,
+            before: None,
+            options: fix.options(),
+            hook: hook.map(|(directory, name)| (directory.into(), name.to_owned())),
+            files,
+            unlinked: Versions::new(),
+        }))
     }
 
     fn upgrade(
@@ -128,20 +187,31 @@ impl Candidate {
             }
         }
         let method = if from.is_some() { Method::Backport } else { Method::Upgrade };
-        Ok(Self { method, module: module.to_owned(), version: to.clone(), packages, files, unlinked })
+        Ok(Self {
+            method,
+            module: module.to_owned(),
+            version: to.clone(),
+            before: from.cloned(),
+            options: Vec::new(),
+            hook: None,
+            packages,
+            files,
+            unlinked,
+        })
     }
 
     /// Whether it makes all changes of the other.
     pub(super) fn contains(&self, other: &Self) -> bool {
         let is_later = [self.method, other.method] == [Method::Upgrade; 2];
-        other.files.iter().all(|theirs| {
-            self.files.iter().filter(|ours| ours.path == theirs.path && ours.owner == theirs.owner).any(
-                |ours| {
-                    is_later && self.packages[&ours.owner] >= other.packages[&ours.owner]
-                        || ours.old == theirs.old && ours.new == theirs.new
-                },
-            )
-        })
+        self.options == other.options
+            && other.files.iter().all(|theirs| {
+                self.files.iter().filter(|ours| ours.path == theirs.path && ours.owner == theirs.owner).any(
+                    |ours| {
+                        is_later && self.packages[&ours.owner] >= other.packages[&ours.owner]
+                            || ours.old == theirs.old && ours.new == theirs.new
+                    },
+                )
+            })
     }
 }
 
@@ -162,9 +232,6 @@ fn changes(
     let sides =
         [trees.tree(module, &Versions::new())?, trees.tree(module, before)?, trees.tree(module, after)?];
     let target = Target::new(&trees.recipe, module, trees.source, sides.each_ref().map(PathBuf::as_path))?;
-    let import = Path::new(if module == STANDARD { "" } else { module }).join(directory);
-    let import = import.to_string_lossy().trim_end_matches('/').to_owned();
-    let package = if trees.recipe.info.package() == Some(&import) { "main".to_owned() } else { import };
     let names = &built_from(&sides[1].join(directory), false) | &built_from(&sides[2].join(directory), false);
     let is_built = |path: &PathBuf| {
         let is_of_subpackage = is_go(path) && path.parent() != Some(directory);
@@ -172,15 +239,37 @@ fn changes(
     };
     let mut files = Vec::new();
     for path in names.iter().map(|name| directory.join(name)).filter(is_built) {
-        let [running, old, new] =
-            sides.each_ref().map(|tree| fs::read(tree.join(&path)).ok().map(Rc::<[u8]>::from));
+        let [running, old, new] = sides.each_ref().map(|tree| read(tree, &path));
         if old != new || target.changes_meaning(&path) {
-            let [old_text, new_text] =
-                [&old, &new].map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()));
-            let declarations = source::changed_declarations(&old_text, &new_text);
-            let (owner, package, tree) = (owner.clone(), package.clone(), sides[2].clone());
-            files.push(FileChange { owner, path, package, tree, running, old, new, declarations });
+            files.push(FileChange::new(trees, owner.clone(), path, &sides[2], [running, old, new]));
         }
     }
     Ok(files)
+}
+
+fn picked(trees: &Trees<'_>, module: &str, tree: &Path, changes: Changes) -> Vec<FileChange> {
+    let change = |(path, [old, new]): (PathBuf, [Content; 2])| {
+        let owner = (module.to_owned(), path.parent().map(Path::to_owned).unwrap_or_default());
+        FileChange::new(trees, owner, path, tree, [old.clone(), old, new])
+    };
+    changes.into_iter().map(change).collect()
+}
+
+impl FileChange {
+    fn new(
+        trees: &Trees<'_>,
+        owner: ModulePath,
+        path: PathBuf,
+        tree: &Path,
+        [running, old, new]: [Content; 3],
+    ) -> Self {
+        let (module, directory) = &owner;
+        let import = Path::new(if module == STANDARD { "" } else { module }).join(directory);
+        let import = import.to_string_lossy().trim_end_matches('/').to_owned();
+        let package = if trees.recipe.info.package() == Some(&import) { "main".to_owned() } else { import };
+        let [old_text, new_text] =
+            [&old, &new].map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()));
+        let declarations = source::changed_declarations(&old_text, &new_text);
+        Self { owner, path, package, tree: tree.to_owned(), running, old, new, declarations }
+    }
 }

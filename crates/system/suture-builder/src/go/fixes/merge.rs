@@ -4,20 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use semver::Version;
 
-use super::candidate::{Candidate, Content, FileChange, Method};
+use super::candidate::{Candidate, FileChange, Method};
+use super::hooks;
 use super::trees::{ModulePath, Trees, Versions};
-use crate::error::{BuildError, GoError};
+use crate::error::{BuildError, PortError};
 use crate::go::modules::{STANDARD, spelt};
 use crate::go::requirements::{component, raise};
 use crate::go::versions::{ModuleFix, Target};
-use crate::patch;
+use crate::ports::text::{Content, Merges};
 
 /// The new content of each file, with the last change that went into it.
 type Files<'c> = BTreeMap<ModulePath, (Content, &'c FileChange)>;
 
-/// Remembers each three-way merge, since most trials repeat it. A conflict has no content.
 #[derive(Default)]
-pub(super) struct Merger(BTreeMap<[Content; 3], Content>);
+pub(super) struct Merger(Merges);
 
 /// The version to which each package is upgraded.
 fn levels<'c>(candidates: &[&'c Candidate]) -> BTreeMap<&'c ModulePath, &'c Version> {
@@ -32,6 +32,7 @@ fn levels<'c>(candidates: &[&'c Candidate]) -> BTreeMap<&'c ModulePath, &'c Vers
 
 impl Merger {
     pub(super) fn check(&mut self, candidates: &[&Candidate]) -> Result<(), BuildError> {
+        hooked(candidates)?;
         self.files(candidates).map(drop)
     }
 
@@ -45,6 +46,13 @@ impl Merger {
             let running = trees.tree(module, &Versions::new())?;
             let target = Target::new(&trees.recipe, module, trees.source, [&running, &running, &last.tree])?;
             fix.diff.extend(target.diff(path, &running, content.as_deref())?);
+        }
+        if let Some(((module, directory), functions)) = hooked(candidates)? {
+            let running = trees.tree(&module, &Versions::new())?;
+            let target = Target::new(&trees.recipe, &module, trees.source, [&*running; 3])?;
+            for (path, text) in hooks::files(&module, &running, &directory, &functions) {
+                fix.diff.extend(target.diff(&path, &running, Some(text.as_bytes()))?);
+            }
         }
         // A scan knows the backported release of a fix from its advisory, but not the dependencies of that release.
         let backports = candidates.iter().filter(|candidate| candidate.method == Method::Backport);
@@ -77,9 +85,13 @@ impl Merger {
             let key = (file.owner.0.clone(), file.path.clone());
             let content = match candidate.method {
                 Method::Upgrade if level == Some(version) => file.new.clone(),
-                Method::Backport if level < Some(version) && merged.insert(file) => {
+                Method::Backport | Method::Pick
+                    if (level < Some(version) || candidate.hook.is_some()) && merged.insert(file) =>
+                {
                     let ours = files.get(&key).map_or(&file.running, |(content, _)| content);
-                    self.merge(ours, file, version)?
+                    self.0
+                        .merge([ours, &file.old, &file.new])?
+                        .ok_or_else(|| PortError::conflict(&file.path, &version.to_string()))?
                 }
                 _ => continue,
             };
@@ -87,21 +99,17 @@ impl Merger {
         }
         Ok(files)
     }
+}
 
-    fn merge(&mut self, ours: &Content, file: &FileChange, version: &Version) -> Result<Content, BuildError> {
-        if *ours == file.old || *ours == file.new {
-            return Ok(file.new.clone());
-        } else if file.old == file.new {
-            return Ok(ours.clone());
-        }
-        let sides = [ours, &file.old, &file.new].map(Clone::clone);
-        if let [Some(ours), Some(old), Some(new)] = &sides
-            && !self.0.contains_key(&sides)
-        {
-            self.0.insert(sides.clone(), patch::merge([ours, old, new])?.map(Into::into));
-        }
-        let conflict =
-            || GoError::Conflict { file: file.path.display().to_string(), version: version.to_string() };
-        Ok(Some(self.0.get(&sides).cloned().flatten().ok_or_else(conflict)?))
+/// The package that has the hooks, and their names.
+fn hooked<'c>(candidates: &[&'c Candidate]) -> Result<Option<(ModulePath, Vec<&'c str>)>, PortError> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for (candidate, (directory, name)) in candidates.iter().filter_map(|one| Some((one, one.hook.as_ref()?)))
+    {
+        all.entry((candidate.module.clone(), directory.clone())).or_default().push(name.as_str());
     }
+    if all.len() > 1 {
+        return Err(PortError::Recipe("the hooks of one patch must be in one package".to_owned()));
+    }
+    Ok(all.pop_first())
 }

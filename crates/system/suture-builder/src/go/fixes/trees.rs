@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use suture_advisory::recipe::Releases;
+
 use super::source;
 use crate::error::{BuildError, GoError};
 use crate::go::files::{built_from, go_files, has_go_files, is_go, is_test};
-use crate::go::modules::{STANDARD, fetch, is_path};
+use crate::go::modules::{STANDARD, fetch, is_path, number, spelt};
 use crate::go::recipe::Recipe;
+use crate::ports::changes::{Changes, Upstream, differing};
 
 /// The modules that have another version than in the program.
 pub(super) type Versions = BTreeMap<String, String>;
@@ -23,6 +26,25 @@ pub(super) struct Trees<'a> {
     pub(super) source: Option<&'a Path>,
     fetched: BTreeMap<(String, String), PathBuf>,
     imports: BTreeMap<PathBuf, BTreeSet<String>>,
+}
+
+/// The trees of one module.
+pub(super) struct Module<'t, 'a>(pub(super) &'t mut Trees<'a>, pub(super) &'t str);
+
+impl Upstream for Module<'_, '_> {
+    fn tree(&mut self, version: Option<&str>) -> Result<PathBuf, BuildError> {
+        let Self(trees, module) = self;
+        let version = version.map(|version| number(module, version)).transpose()?;
+        trees.tree(
+            module,
+            &version.iter().map(|version| ((*module).to_owned(), spelt(module, version))).collect(),
+        )
+    }
+
+    fn between(&mut self, releases: &Releases) -> Result<Changes, BuildError> {
+        let trees = [self.tree(Some(&releases.from))?, self.tree(Some(&releases.to))?];
+        Ok(differing(&trees, &built_from(&trees[0], true) | &built_from(&trees[1], true)))
+    }
 }
 
 impl<'a> Trees<'a> {

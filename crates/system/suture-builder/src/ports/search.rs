@@ -7,14 +7,14 @@ type Set = BTreeSet<usize>;
 
 /// A failed build, which one of its suspects has caused.
 #[derive(Debug)]
-pub(super) struct Failure {
+pub(crate) struct Failure {
     /// Each suspect, with the other candidates that must fail if it is the cause.
-    pub(super) suspects: BTreeMap<usize, Set>,
-    pub(super) why: String,
+    pub(crate) suspects: BTreeMap<usize, Set>,
+    pub(crate) why: String,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Search {
+pub(crate) struct Search {
     /// For each fix, its candidates from the best to the worst.
     options: Vec<Vec<usize>>,
     accepted: Set,
@@ -24,12 +24,20 @@ pub(super) struct Search {
 }
 
 impl Search {
-    pub(super) fn new(options: Vec<Vec<usize>>) -> Self {
+    fn new(options: Vec<Vec<usize>>) -> Self {
         Self { options, ..Self::default() }
     }
 
+    /// Takes the candidates of each fix, the best first. Returns the distinct ones, in the order of their numbers.
+    pub(crate) fn among<C: Clone + Ord>(options: &[Vec<C>]) -> (Self, Vec<C>) {
+        let candidates = Vec::from_iter(options.iter().flatten().cloned().collect::<BTreeSet<_>>());
+        let numbers =
+            |all: &Vec<_>| all.iter().filter_map(|one| candidates.binary_search(one).ok()).collect();
+        (Self::new(options.iter().map(numbers).collect()), candidates)
+    }
+
     /// The accepted candidates and at least one more. `merges` says why some can't be applied together.
-    pub(super) fn next(&mut self, merges: &mut dyn FnMut(&Set) -> Result<(), String>) -> Option<Set> {
+    pub(crate) fn next(&mut self, merges: &mut dyn FnMut(&Set) -> Result<(), String>) -> Option<Set> {
         loop {
             self.explain();
             let (mut trial, mut conflict) = (self.accepted.clone(), None);
@@ -55,21 +63,21 @@ impl Search {
         }
     }
 
-    pub(super) fn accept(&mut self, trial: &Set) {
-        self.accepted.clone_from(trial);
-    }
-
-    pub(super) fn fail(&mut self, failures: Vec<Failure>) {
+    /// A trial without failures is accepted.
+    pub(crate) fn report(&mut self, trial: &Set, failures: Vec<Failure>) {
+        if failures.is_empty() {
+            self.accepted.clone_from(trial);
+        }
         self.unexplained.extend(failures);
     }
 
     /// The members of a trial that have passed no earlier one.
-    pub(super) fn untried(&self, trial: &Set) -> Set {
+    pub(crate) fn untried(&self, trial: &Set) -> Set {
         trial - &self.accepted
     }
 
     /// The accepted candidate of a fix, or the reasons against all of them.
-    pub(super) fn result(&self, fix: usize) -> Result<usize, String> {
+    pub(crate) fn result(&self, fix: usize) -> Result<usize, String> {
         let options = self.options[fix].iter();
         options.clone().copied().find(|option| self.accepted.contains(option)).ok_or_else(|| {
             let mut seen = BTreeSet::new();
@@ -116,7 +124,7 @@ mod tests {
                 why: "bad".to_owned(),
             };
             let failures: Vec<_> = trial.intersection(bad).map(failure).collect();
-            if failures.is_empty() { search.accept(&trial) } else { search.fail(failures) }
+            search.report(&trial, failures);
         }
         builds
     }
@@ -144,7 +152,7 @@ mod tests {
             if conflicts { Err("conflict".to_owned()) } else { Ok(()) }
         };
         while let Some(trial) = search.next(merges) {
-            search.accept(&trial);
+            search.report(&trial, Vec::new());
         }
         assert_eq!([0, 1, 2].map(|fix| search.result(fix)), [Ok(0), Ok(1), Err("conflict".to_owned())]);
     }

@@ -1,0 +1,80 @@
+//! Has the fix of each vulnerability ported by itself, and leaves the draft of a recipe for each that is refused.
+
+use suture_advisory::recipe::{Recipe, Take};
+use suture_fleet_api::proposal::plain;
+use suture_host::Failure;
+use suture_host::pipeline::{Outcome, Ported};
+use suture_proposal::update::{Fate, Step};
+use suture_text::page::{clean, counted};
+
+use super::evidence::Evidence;
+use super::make::Maker;
+use crate::ecosystems::Job;
+use crate::machine::{long_way, write};
+use crate::recipes;
+
+const DRAFTS: &str = "drafts";
+
+impl Maker<'_> {
+    /// Makes one delta with all fixes of a Go program or a jar that can go live.
+    pub(super) fn port(&self, steps: &[&Step], evidence: &mut Evidence<'_>) -> Result<(), Failure> {
+        let (mut tried, mut fixes, mut drafts) = (Vec::new(), Vec::new(), 0);
+        for (step, id) in steps.iter().flat_map(|step| step.holes.iter().map(move |id| (*step, id))) {
+            if let Some(why) = step.needs_restart(id) {
+                evidence.add_one(id, Fate::Open(why));
+            } else {
+                fixes.push((step.from.name.clone(), step.fixes.get(id).cloned().unwrap_or_default()));
+                tried.push((step, id));
+            }
+        }
+        let Some((first, _)) = tried.first() else { return Ok(()) };
+        let job = Job {
+            local: self.local,
+            ..Job::of(evidence.target, first, self.supply).map_err(Failure::usage)?
+        };
+        self.voice.step(&format!("{}: porting the fix of each vulnerability", job.target.path));
+        let subject = job.ecosystem.port(&job, fixes, self.witnesses(job.target))?;
+        let (results, built) = match long_way::build(subject, self.marks, false, self.voice)? {
+            Outcome::Ported(results, built) if results.len() == tried.len() => (results, built),
+            _ => return Err(Failure::unexpected("the build has given no verdict")),
+        };
+        if let Some(built) = built {
+            evidence.delta = Some(self.delta(&job, &built)?);
+            evidence.raised = built.raised;
+            evidence.taken.extend(steps.iter().copied().cloned());
+            evidence.is_ported = true;
+        }
+        for ((step, id), Ported { fate, draft }) in tried.into_iter().zip(results) {
+            match (&fate, draft, step.recipe(id)) {
+                (Fate::Open(why), Some(take), None) => {
+                    drafts += usize::from(self.draft(step, id, take, why).is_ok());
+                }
+                (Fate::Live, _, Some(recipe)) => {
+                    self.voice
+                        .note(&clean(&format!("{id} is fixed {}", recipe.statements().join(" It is "))));
+                }
+                _ => {}
+            }
+            evidence.add_one(id, fate);
+        }
+        if drafts > 0 {
+            self.voice.note(&format!(
+                "{} has {} for the refused fixes; finished recipes belong in {}",
+                self.supply.cache.join(DRAFTS).display(),
+                counted(drafts, "draft"),
+                self.supply.place(recipes::FOLDER).display()
+            ));
+        }
+        Ok(())
+    }
+
+    /// An existing draft stays, because somebody may be working on it.
+    fn draft(&self, Step { from, .. }: &Step, id: &str, take: Take, why: &str) -> Result<(), Failure> {
+        let file = self.supply.cache.join(DRAFTS).join(plain(&format!("{id}-{}", from.version)) + ".toml");
+        if file.exists() {
+            Ok(())
+        } else {
+            write(&file, 0o644, Recipe::draft(id, (&from.name, &from.version), take, why))
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Finds the recipes that Suture ships, and those of the user.
+
+use std::path::Path;
+
+use suture_advisory::recipe::{BYTES_MAX, Recipe};
+use suture_fleet_api::software::Gap;
+use suture_host::comparison::Choices;
+use suture_host::{Failure, files};
+use walkdir::{DirEntry, WalkDir};
+
+use crate::supply::Supply;
+
+/// The rehearsal file that the recipes of a directory share.
+pub(crate) const REHEARSAL: &str = "rehearsal.toml";
+/// The user's directory, below that of the sources.
+pub(crate) const FOLDER: &str = "recipes";
+const SHIPPED: &[&str] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
+
+/// The shipped recipes and then the user's, with the files that can't be used.
+pub(crate) fn all(supply: &Supply) -> (Vec<Recipe>, Vec<Gap>) {
+    let shipped = SHIPPED.iter().filter(|_| !supply.own_recipes_only).flat_map(|text| Recipe::parse(text));
+    let (mut recipes, mut gaps, top) = (shipped.collect::<Vec<_>>(), Vec::new(), supply.place(FOLDER));
+    let is_visible = |entry: &DirEntry| !entry.file_name().as_encoded_bytes().starts_with(b".");
+    let entries =
+        WalkDir::new(&top).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_visible);
+    for entry in entries.take_while(|_| files::may_exist(&top)) {
+        let (path, result) = match &entry {
+            Ok(entry) if !is_recipe(entry.path()) => continue,
+            Ok(entry) => {
+                (entry.path(), read(entry.path()).map_err(|failure| failure.why.unwrap_or(failure.what)))
+            }
+            Err(error) => (error.path().unwrap_or(&top), Err(error.to_string())),
+        };
+        match result {
+            Ok(recipe) => recipes.push(recipe),
+            Err(why) => gaps.push(Gap::new(
+                path.display().to_string(),
+                format!("the recipe can't be used: {why}"),
+                "correct or remove it",
+            )),
+        }
+    }
+    (recipes, gaps)
+}
+
+pub(crate) fn is_recipe(path: &Path) -> bool {
+    path.extension().is_some_and(|end| end.eq_ignore_ascii_case("toml")) && !path.ends_with(REHEARSAL)
+}
+
+pub(crate) fn read(path: &Path) -> Result<Recipe, Failure> {
+    let text = files::text(path, "the recipe", &files::read_regular_up_to(path, "the recipe", BYTES_MAX)?)?;
+    parse(&text).map_err(|why| {
+        Failure::usage(format!("the recipe `{}` can't be used", path.display()))
+            .why(&why)
+            .help("`suture check-recipe --help` lists its keys")
+    })
+}
+
+fn parse(text: &str) -> Result<Recipe, String> {
+    Recipe::parse(text).and_then(|recipe| Choices::read(&recipe.options).map(|_| recipe))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn each_shipped_recipe_is_labelled_and_has_a_probe() {
+        assert!(super::SHIPPED.len() > 10);
+        for text in super::SHIPPED {
+            let recipe = super::parse(text).unwrap_or_else(|why| panic!("{why} in {text}"));
+            assert_eq!(recipe.author, "model-labelled");
+            assert!(!recipe.probe.is_empty() || recipe.takes.is_empty() && recipe.edits.is_empty(), "{text}");
+        }
+    }
+}

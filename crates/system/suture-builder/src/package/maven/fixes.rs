@@ -1,0 +1,195 @@
+//! The [`Ports`] of a jar from a Maven repository.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use suture_advisory::incoming::FixLocation;
+use suture_advisory::recipe::{Releases, Take};
+use suture_classes::graft::changed_sources;
+use suture_classes::jar::Jar;
+use suture_delta::report::Report;
+use suture_text::page::counted;
+
+use super::Coordinates;
+use super::rebuild::{Rebuilder, diff};
+use super::sources::Sources;
+use crate::error::{BuildError, PortError};
+use crate::package::{Origins, Release};
+use crate::ports::blame::{self, Complaint, Match, Place};
+use crate::ports::changes::{Changes, Port, Upstream as _, differing, take_of};
+use crate::ports::commits::Repositories;
+use crate::ports::search::Search;
+use crate::ports::text::Merges;
+use crate::ports::{FixState, Ports, Trial};
+use crate::{ModuleFix, Pair};
+
+/// A change of the running source that contains a whole fix.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    changes: Changes,
+    options: Vec<String>,
+}
+
+/// The fixes of one jar.
+pub struct JarFixes {
+    rebuilder: Rebuilder,
+    merges: Merges,
+    candidates: Vec<Candidate>,
+    /// For each fix, why a source gave no candidate, and the start of a recipe.
+    notes: Vec<(Vec<String>, Option<Take>)>,
+    search: Search,
+}
+
+impl JarFixes {
+    /// Fetches the sources with these fixes. `running` is the content of the jar, if that is known.
+    pub fn fetch(
+        coordinates: Coordinates,
+        running: Option<Vec<u8>>,
+        fixes: &[FixLocation],
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<Self, BuildError> {
+        on_step(&format!("fetching the sources of {coordinates}"));
+        let (mut rebuilder, mut git) = (Rebuilder::new(coordinates, running)?, Repositories::default());
+        let (sources, mut options, mut notes) = (&mut rebuilder.sources, Vec::new(), Vec::new());
+        let mut releases = BTreeMap::new();
+        for fix in fixes {
+            let (mut results, mut draft) = (Vec::new(), None);
+            if let Some(recipe) = &fix.recipe {
+                results.push(tolerated(Port::new(sources)?.of_recipe(recipe, &mut git))?);
+            } else if let Some(release) = &fix.release {
+                if !fix.commits.is_empty() {
+                    results.push(tolerated(Port::new(sources)?.of_commits(&fix.commits, release, &mut git))?);
+                }
+                if !releases.contains_key(release) {
+                    on_step(&format!("fetching the sources of {release}"));
+                    let result = tolerated(backport(sources, release, &mut draft))?;
+                    releases.insert(release, (result, draft.take()));
+                }
+                results.push(releases[release].0.clone());
+                draft.clone_from(&releases[release].1);
+            }
+            notes.push((results.iter().filter_map(|result| result.clone().err()).collect(), draft));
+            let found = results.into_iter().flatten().filter(|changes| !changes.is_empty());
+            options.push(found.map(|changes| Candidate { changes, options: fix.options() }).collect());
+        }
+        let (search, candidates) = Search::among(&options);
+        Ok(Self { rebuilder, merges: Merges::default(), candidates, notes, search })
+    }
+
+    /// Where the old jar lies beside its libraries during each comparison.
+    pub fn path(&self) -> PathBuf {
+        self.rebuilder.path()
+    }
+}
+
+/// Only an interruption concerns all fixes.
+fn tolerated<T>(result: Result<T, BuildError>) -> Result<Result<T, String>, BuildError> {
+    match result {
+        Err(error @ BuildError::Interrupted { .. }) => Err(error),
+        result => Ok(result.map_err(|error| error.to_string())),
+    }
+}
+
+/// All that one release has changed, if its sources show all of that.
+fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> Result<Changes, BuildError> {
+    let Some(releases) = sources.previous(release)?.and_then(|before| Releases::new(&before, release)) else {
+        return Ok(Changes::new());
+    };
+    *draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
+    let changes = Port::new(sources)?.of_releases(&releases)?;
+    let before = Release::Maven(sources.running.in_version(&releases.from)?, None);
+    let jars = before.fetch(release, Origins::default(), &mut |_| ())?;
+    let [old, new] = [&jars.pair.old, &jars.pair.new].map(|jar| {
+        Jar::open(jar.as_slice(), jar.len() as u64)
+            .map_err(|error| sources.running.missing(release, error.to_string()))
+    });
+    let trees = [sources.tree(Some(&releases.from))?, sources.tree(Some(release))?];
+    let is_hidden = |file: &String| {
+        !suture_advisory::recipe::is_inner_path(file) || differing(&trees, [file.into()]).is_empty()
+    };
+    let hidden = changed_sources([&old?, &new?]).into_iter().find(is_hidden);
+    match hidden.map_or_else(|| jars.raised_dependencies(Origins::default()), |file| Ok(vec![file]))?.pop() {
+        Some(file) => Err(PortError::Outside { file }.into()),
+        None => Ok(changes),
+    }
+}
+
+fn merged(
+    merges: &mut Merges,
+    candidates: &[Candidate],
+    trial: &BTreeSet<usize>,
+) -> Result<Changes, BuildError> {
+    let mut all = Changes::new();
+    for (file, sides @ [old, new]) in trial.iter().flat_map(|number| &candidates[*number].changes) {
+        let [_, ours] = all.entry(file.clone()).or_insert_with(|| sides.clone());
+        *ours = merges.merge([ours, old, new])?.ok_or_else(|| PortError::conflict(file, "another fix"))?;
+    }
+    Ok(all)
+}
+
+/// Whether a symbol is this resource, or belongs to a class of this source file.
+fn declares(file: &Path, symbol: &str) -> bool {
+    let rest = symbol.strip_prefix(&file.with_extension("").to_string_lossy().replace('/', "."));
+    file == Path::new(symbol) || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '$']))
+}
+
+impl Ports for JarFixes {
+    fn next_trial(&mut self) -> Option<BTreeSet<usize>> {
+        let Self { search, merges, candidates, .. } = self;
+        search
+            .next(&mut |trial| merged(merges, candidates, trial).map(drop).map_err(|error| error.to_string()))
+    }
+
+    fn build(
+        &mut self,
+        trial: &BTreeSet<usize>,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<Trial<(Pair, ModuleFix)>, BuildError> {
+        let changes = merged(&mut self.merges, &self.candidates, trial)?;
+        on_step(&format!("compiling {}", counted(changes.len(), "file")));
+        let fix = ModuleFix { diff: diff(&changes)?, ..ModuleFix::default() };
+        match self.rebuilder.build(&changes, &fix.diff) {
+            Ok(pair) => Ok(Trial::Passed((pair, fix))),
+            Err(error) => Complaint::of_error(error).map(Trial::Failed),
+        }
+    }
+
+    fn options(&self, change: usize) -> &[String] {
+        &self.candidates[change].options
+    }
+
+    fn report(&mut self, trial: &BTreeSet<usize>, complaints: &[Complaint]) {
+        let rate = |number: usize, place: &Place| {
+            let is_cause = |file: &PathBuf| match place {
+                Place::Symbol(name) | Place::File { name, .. } => declares(file, name),
+                Place::Requirements | Place::Unknown => false,
+            };
+            if self.candidates[number].changes.keys().any(is_cause) { Match::Exact } else { Match::None }
+        };
+        let failures = blame::failures(&self.search.untried(trial), complaints, &rate, &|_| BTreeSet::new());
+        self.search.report(trial, failures);
+    }
+
+    fn shows_in(&self, change: usize, report: &Report) -> bool {
+        let is_shared =
+            |file| self.candidates.iter().filter(|other| other.changes.contains_key(file)).count() > 1;
+        let mut files = self.candidates[change].changes.keys().filter(|file| !is_shared(*file));
+        files.any(|file| report.changed.iter().any(|method| declares(file, &method.name)))
+    }
+
+    fn states(&self) -> Vec<FixState> {
+        let state = |(fix, (reasons, _)): (usize, &(Vec<String>, _))| match self.search.result(fix) {
+            Ok(change) => FixState::Accepted(change),
+            Err(why) if !why.is_empty() => FixState::Refused(why),
+            Err(_) if reasons.is_empty() => {
+                FixState::Refused("no commit or single release is known to hold its fix".to_owned())
+            }
+            Err(_) => FixState::Refused(reasons.join("; and ")),
+        };
+        self.notes.iter().enumerate().map(state).collect()
+    }
+
+    fn draft(&self, fix: usize) -> Option<Take> {
+        self.notes[fix].1.clone()
+    }
+}

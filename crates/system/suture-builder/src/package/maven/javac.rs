@@ -1,0 +1,187 @@
+//! Compiles some source files of a jar in the sandbox, without and with a fix. No build of the project runs.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use suture_classes::graft::{self, Files, Mismatch};
+use suture_classes::jar::Jar;
+use suture_text::page::clean;
+
+use super::sources::{files, write};
+use crate::error::{BuildError, PackageError, PortError};
+use crate::package::{tool, watched};
+use crate::ports::changes::{Changes, read};
+use crate::sandbox::{self, Mount, Sandbox};
+use crate::wrappers;
+
+const OPTIONS: &str = "-J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData -g -nowarn -proc:none \
+    -implicit:none -sourcepath /none -encoding UTF-8 -Xlint:-options";
+/// Current compilers make no older class files, and no older JVM can be patched.
+const OLDEST_JAVA: u16 = 8;
+/// The major version of a class file is that of Java plus this.
+const MAJOR_OFFSET: u16 = 44;
+
+pub(super) fn is_java(file: &Path) -> bool {
+    file.extension().is_some_and(|end| end == "java")
+}
+
+fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
+    BuildError::doing("compiling the fix")
+}
+
+pub(super) struct Compiler {
+    home: PathBuf,
+}
+
+impl Compiler {
+    /// That of `JAVA_HOME`, or else of `PATH`.
+    pub(super) fn find() -> Result<Self, BuildError> {
+        sandbox::require_sandbox()?;
+        let named = std::env::var_os("JAVA_HOME").map(|home| Path::new(&home).join("bin/javac"));
+        let program =
+            named.into_iter().chain(wrappers::find("javac")).find_map(|path| path.canonicalize().ok());
+        let home = program.and_then(|program| Some(program.ancestors().nth(2)?.to_owned()));
+        Ok(Self { home: home.ok_or(PackageError::ToolMissing { name: "javac".to_owned() })? })
+    }
+
+    pub(super) fn version(&self) -> String {
+        let release =
+            suture_text::properties::parse(&fs::read(self.home.join("release")).unwrap_or_default());
+        release.get("JAVA_VERSION").map(|version| version.replace('"', "")).unwrap_or_default()
+    }
+
+    /// The jar `old` with these changes of its source `tree`. A copy of it lies at `path`, beside its libraries.
+    pub(super) fn rebuild(
+        &self,
+        (old, path): (&[u8], &Path),
+        tree: &Path,
+        changes: &Changes,
+    ) -> Result<Vec<u8>, BuildError> {
+        let jar = Jar::open(old, old.len() as u64).map_err(|error| failed()(std::io::Error::other(error)))?;
+        let is_foreign = |file: &&PathBuf| {
+            !is_java(file) && changes[*file][0].is_some() && jar.summary(&file.to_string_lossy()).is_none()
+        };
+        if let Some(file) = changes.keys().find(is_foreign) {
+            return Err(PortError::Outside { file: file.display().to_string() }.into());
+        }
+        let major = |file: &PathBuf| {
+            let class = jar.read(&file.with_extension("class").to_string_lossy()).ok()?;
+            u16::from_be_bytes(*class.get(6..)?.first_chunk()?).checked_sub(MAJOR_OFFSET)
+        };
+        let java = changes.keys().filter_map(major).fold(OLDEST_JAVA, u16::max);
+        let attempt = |language: String| {
+            let mut changes = changes.clone();
+            loop {
+                let compile = |side| self.compile(&changes, side, &language, path);
+                let (twin, fixed) = (compile(0)?, compile(1)?);
+                if !add_users(&mut changes, tree, &graft::changed_constants(&twin, &fixed)) {
+                    return graft::graft(&jar, &twin, &fixed).map_err(|Mismatch { path, why }| {
+                        let stem = path.strip_suffix(".class").and_then(|name| name.split('$').next());
+                        PortError::NoTwin {
+                            file: stem.map_or(path.clone(), |stem| format!("{stem}.java")),
+                            why,
+                        }
+                        .into()
+                    });
+                }
+            }
+        };
+        match attempt(format!("--release {java}")) {
+            // The project may have used the libraries of a newer JDK, or its internal classes.
+            Err(BuildError::Port(PortError::NoTwin { .. })) => {
+                attempt(format!("-source {java} -target {java}"))
+            }
+            result => result,
+        }
+    }
+
+    /// The classes and resources of the old or the new side.
+    fn compile(
+        &self,
+        changes: &Changes,
+        side: usize,
+        language: &str,
+        jar: &Path,
+    ) -> Result<Files, BuildError> {
+        let scratch = tempfile::tempdir().map_err(failed())?;
+        sandbox::files::directory(scratch.path(), 0o700).map_err(failed())?;
+        let (work, mut made, mut list) = (scratch.path().join("work"), Files::new(), Vec::new());
+        for (file, content) in changes.iter().filter_map(|(file, sides)| Some((file, sides[side].as_ref()?)))
+        {
+            if is_java(file) {
+                write(&work.join("source").join(file), content).map_err(failed())?;
+                list.push(file.display().to_string());
+            } else {
+                made.insert(file.display().to_string(), content.to_vec());
+            }
+        }
+        if list.is_empty() {
+            return Ok(made);
+        }
+        write(&work.join("list"), list.join("\n").as_bytes()).map_err(failed())?;
+        let class_path =
+            copy_libraries(jar, &work).and_then(|path| sandbox::files::hand_over(&work).map(|()| path));
+        let mut sandbox = Sandbox::of_host();
+        "bin conf jre lib release".split(' ').for_each(|part| sandbox.show(&self.home.join(part)));
+        sandbox.mount("/tmp/work", Mount::Writable(work.clone()));
+        sandbox.set("CLASSPATH", class_path.map_err(failed())?);
+        sandbox.set("JAVAC", self.home.join("bin/javac"));
+        let script = format!(
+            "cd /tmp/work/source && mkdir ../out && \"$JAVAC\" {OPTIONS} {language} -d ../out @../list"
+        );
+        let mut command = sandbox.shell(&script).map_err(failed())?;
+        let output = watched(&mut |_| (), |watch, _| tool::output(watch, &mut command))?;
+        if !output.status.success() {
+            let (file, said) = first_error(&String::from_utf8_lossy(&output.stderr), &list[0]);
+            return Err(if side == 0 {
+                PortError::NoTwin { file, why: said }
+            } else {
+                PortError::Uncompilable { file, said }
+            }
+            .into());
+        }
+        for file in files(&work.join("out")) {
+            let class = sandbox::files::read(&work, &Path::new("out").join(&file)).map_err(failed())?;
+            made.insert(file.display().to_string(), class);
+        }
+        Ok(made)
+    }
+}
+
+/// Returns the class path, in which the jar itself comes first.
+fn copy_libraries(jar: &Path, work: &Path) -> std::io::Result<String> {
+    let directory = suture_os::files::directory_of(jar);
+    let others = files(directory).into_iter().map(|file| directory.join(file));
+    let others = others.filter(|file| file != jar && file.extension().is_some_and(|end| end == "jar"));
+    let copy = |(at, file)| fs::copy(file, work.join(format!("{at}.jar"))).map(|_| format!("../{at}.jar"));
+    Ok([jar.to_owned()]
+        .into_iter()
+        .chain(others)
+        .enumerate()
+        .map(copy)
+        .collect::<Result<Vec<_>, _>>()?
+        .join(":"))
+}
+
+/// Adds the unchanged files that mention a constant. Returns whether there were any.
+fn add_users(changes: &mut Changes, tree: &Path, constants: &[String]) -> bool {
+    let (before, all) = (changes.len(), if constants.is_empty() { BTreeSet::new() } else { files(tree) });
+    for file in all.into_iter().filter(|file| is_java(file)) {
+        let content = read(tree, &file);
+        let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
+        if constants.iter().any(|name| text.contains(name)) {
+            changes.entry(file).or_insert([content.clone(), content]);
+        }
+    }
+    changes.len() > before
+}
+
+/// The file and the message of the first error.
+fn first_error(log: &str, default: &str) -> (String, String) {
+    let mut lines = log.lines().skip_while(|line| log.contains(": error: ") && !line.contains(": error: "));
+    let first = lines.next().unwrap_or_default();
+    let symbol = lines.take(3).find_map(|line| line.trim().strip_prefix("symbol:")).unwrap_or_default();
+    let file = first.split_once(".java:").map_or(default.to_owned(), |(stem, _)| format!("{stem}.java"));
+    (clean(&file), clean(format!("{first:.300} {:.100}", symbol.trim()).trim()))
+}

@@ -1,0 +1,107 @@
+//! Builds a published jar with a change of its source.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use suture_advisory::recipe::is_inner_path;
+use tempfile::TempDir;
+
+use super::Coordinates;
+use super::javac::Compiler;
+use super::sources::{Sources, files, write};
+use crate::error::{BuildError, PortError};
+use crate::package::jars::{BY_MAVEN, Jars, pair};
+use crate::package::watched;
+use crate::ports::changes::{Changes, Upstream as _, differing};
+use crate::provenance::{Shipped, Tool};
+use crate::{Pair, patch, tree};
+
+fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
+    BuildError::doing("changing the source of the jar")
+}
+
+pub(in crate::package) struct Rebuilder {
+    pub(super) sources: Sources,
+    compiler: Compiler,
+    libraries: TempDir,
+    /// The content that runs, if that is known. It is proven before the first build.
+    running: Option<Vec<u8>>,
+    proven: Option<Vec<u8>>,
+}
+
+impl Rebuilder {
+    pub(in crate::package) fn new(
+        coordinates: Coordinates,
+        running: Option<Vec<u8>>,
+    ) -> Result<Self, BuildError> {
+        let (compiler, libraries) = (Compiler::find()?, tempfile::tempdir().map_err(failed())?);
+        Ok(Self { sources: Sources::new(coordinates)?, compiler, libraries, running, proven: None })
+    }
+
+    /// Where the old jar lies beside its libraries, after the first build.
+    pub(super) fn path(&self) -> PathBuf {
+        self.libraries.path().join(self.sources.running.file())
+    }
+
+    /// The builds with a unified diff of the sources jar.
+    pub(in crate::package) fn with_patch(mut self, fix: &[u8]) -> Result<Jars, BuildError> {
+        let scratch = tempfile::tempdir().map_err(failed())?;
+        let trees = [self.sources.tree(None)?, scratch.path().join("tree")];
+        watched(&mut |_| (), |watch, _| {
+            fs::create_dir(&trees[1])
+                .and_then(|()| tree::copy(watch, &trees[0], &trees[1]))
+                .map_err(failed())?;
+            patch::apply(watch, &trees[1], scratch.path(), fix)
+        })?;
+        let changes = differing(&trees, &files(&trees[0]) | &files(&trees[1]));
+        if let Some(file) = changes.keys().find(|file| !is_inner_path(&file.to_string_lossy())) {
+            return Err(PortError::Outside { file: file.display().to_string() }.into());
+        }
+        Ok(Jars::new(self.build(&changes, fix)?, self.path(), self.libraries))
+    }
+
+    /// The builds with these changes, whose diff is `fix`.
+    pub(super) fn build(&mut self, changes: &Changes, fix: &[u8]) -> Result<Pair, BuildError> {
+        let (tree, path, coordinates) = (self.sources.tree(None)?, self.path(), &self.sources.running);
+        let old = match &mut self.proven {
+            Some(old) => old,
+            none => none.insert(
+                coordinates
+                    .as_running(&self.sources.libraries(self.libraries.path())?, self.running.as_deref())?,
+            ),
+        };
+        let new = self.compiler.rebuild((old, &path), &tree, changes)?;
+        let shipped = Shipped {
+            package: coordinates.name(),
+            source: coordinates.name(),
+            version: coordinates.version().to_owned(),
+            update: None,
+            accepted: Vec::new(),
+            also_changed: Vec::new(),
+        };
+        let mut pair = pair(
+            shipped,
+            format!("{BY_MAVEN}{coordinates}"),
+            Path::new(&coordinates.file()),
+            old.clone(),
+            new,
+        );
+        pair.provenance = pair.provenance.with_builds(fix, &pair.old, &pair.new);
+        pair.provenance.tools.push(Tool { name: "javac".to_owned(), version: self.compiler.version() });
+        Ok(pair)
+    }
+}
+
+/// These changes as a unified diff.
+pub(super) fn diff(changes: &Changes) -> Result<Vec<u8>, BuildError> {
+    let mut diff = Vec::new();
+    for (file, sides) in changes {
+        let scratch = tempfile::tempdir().map_err(failed())?;
+        let paths = ["old", "new"].map(|side| scratch.path().join(side));
+        for (path, content) in paths.iter().zip(sides) {
+            content.iter().try_for_each(|content| write(path, content)).map_err(failed())?;
+        }
+        diff.extend(patch::between(&file.to_string_lossy(), &paths)?);
+    }
+    Ok(diff)
+}

@@ -1,0 +1,185 @@
+//! The sources jars of an artifact, and the libraries that its compiler needs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use suture_advisory::recipe::{Releases, is_inner_path};
+use suture_classes::jar::{Jar, is_description};
+use tempfile::TempDir;
+
+use super::{Coordinates, copy_dependencies, maven, write_project};
+use crate::error::BuildError;
+use crate::package::watched;
+use crate::ports::changes::{Changes, Upstream, differing};
+
+const EFFECTIVE_POM: &str = "org.apache.maven.plugins:maven-help-plugin:3.5.2:effective-pom";
+
+pub(super) struct Sources {
+    pub(super) running: Coordinates,
+    directory: TempDir,
+    /// The version that each version or range has led to, or what Maven has said.
+    resolved: BTreeMap<String, Result<String, String>>,
+}
+
+fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
+    BuildError::doing("fetching the sources of the jar")
+}
+
+/// The regular files below a directory.
+pub(super) fn files(tree: &Path) -> BTreeSet<PathBuf> {
+    let entries =
+        walkdir::WalkDir::new(tree).into_iter().flatten().filter(|entry| entry.file_type().is_file());
+    entries.filter_map(|entry| Some(entry.path().strip_prefix(tree).ok()?.to_owned())).collect()
+}
+
+pub(super) fn write(file: &Path, content: &[u8]) -> std::io::Result<()> {
+    fs::create_dir_all(suture_os::files::directory_of(file)).and_then(|()| fs::write(file, content))
+}
+
+impl Sources {
+    pub(super) fn new(running: Coordinates) -> Result<Self, BuildError> {
+        Ok(Self { running, directory: tempfile::tempdir().map_err(failed())?, resolved: BTreeMap::new() })
+    }
+
+    /// The release before this one, if both are of one line. Otherwise it need not be an ancestor.
+    pub(super) fn previous(&mut self, release: &str) -> Result<Option<String>, BuildError> {
+        let range = format!("[{},{})", self.running.version(), self.running.in_version(release)?.version());
+        let found = self.unpack(&range)?;
+        let numbers = |version: &str| version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
+        let [before, after]: [Vec<u64>; 2] = [&found, release].map(numbers);
+        // A pre-release may have the fix already.
+        let is_ancestor = before != after && before.get(..2) == after.get(..2);
+        Ok((is_ancestor || found == self.running.version()).then_some(found))
+    }
+
+    /// Returns the version, of which the last counts if `wanted` is a range.
+    fn unpack(&mut self, wanted: &str) -> Result<String, BuildError> {
+        if !self.resolved.contains_key(wanted) {
+            let result = self.download(wanted)?;
+            self.resolved.extend(result.iter().map(|version| (version.clone(), result.clone())));
+            self.resolved.insert(wanted.to_owned(), result);
+        }
+        Ok(self.resolved[wanted].clone().map_err(|said| self.running.missing(wanted, said))?)
+    }
+
+    fn download(&self, wanted: &str) -> Result<Result<String, String>, BuildError> {
+        let (into, [group, artifact, _]) = (tempfile::tempdir().map_err(failed())?, &self.running.0);
+        let dependency =
+            Coordinates([group, artifact, wanted].map(str::to_owned), Some("sources".to_owned()));
+        if let Err(said) = copy_dependencies(&dependency.element(false), into.path())? {
+            return Ok(Err(said));
+        }
+        let version = |file: &PathBuf| {
+            Some(
+                file.to_str()?
+                    .strip_prefix(&format!("{artifact}-"))?
+                    .strip_suffix("-sources.jar")?
+                    .to_owned(),
+            )
+        };
+        let Some(version) = files(into.path()).iter().filter_map(version).find(|found| is_inner_path(found))
+        else {
+            return Ok(Err("it has no sources jar".to_owned()));
+        };
+        let content =
+            fs::read(into.path().join(format!("{artifact}-{version}-sources.jar"))).map_err(failed())?;
+        let damaged = |error| failed()(std::io::Error::other(error));
+        let jar = Jar::open(content.as_slice(), content.len() as u64).map_err(damaged)?;
+        for name in jar.names().filter(|name| is_inner_path(name) && !is_description(name)) {
+            let mut content = jar.read(name).map_err(damaged)?;
+            // Line ends depend on the machine that made the release.
+            if let Some(text) = str::from_utf8(&content).ok().filter(|_| super::javac::is_java(name.as_ref()))
+            {
+                content = suture_text::with_line_feeds(text).into_owned().into();
+            }
+            write(&self.directory.path().join(&version).join(name), &content).map_err(failed())?;
+        }
+        Ok(Ok(version))
+    }
+
+    /// Puts the running jar into a directory, with the libraries that it was compiled against.
+    pub(super) fn libraries(&self, into: &Path) -> Result<PathBuf, BuildError> {
+        let (own, optional) = (self.running.element(true), self.optional()?);
+        // Most files compile without the optional ones, of which some may be unpublished.
+        if optional.is_empty() || copy_dependencies(&[&*own, &optional].concat(), into)?.is_err() {
+            copy_dependencies(&own, into)?
+                .map_err(|said| self.running.missing(self.running.version(), said))?;
+        }
+        Ok(into.join(self.running.file()))
+    }
+
+    /// Maven only reads the artifact's POM here. As the project of a build, it would load its extensions.
+    fn optional(&self) -> Result<String, BuildError> {
+        let place = tempfile::tempdir().map_err(failed())?;
+        let arguments =
+            [EFFECTIVE_POM, "-Doutput=effective.xml", &format!("-Dartifact={}", self.running.0.join(":"))];
+        write_project("", place.path())?;
+        let answered = watched(&mut |_| (), |watch, _| maven(watch, &arguments, place.path()))?;
+        let text = answered.ok().and_then(|()| fs::read_to_string(place.path().join("effective.xml")).ok());
+        Ok(optional_dependencies(&text.unwrap_or_default()).iter().map(|found| found.element(true)).collect())
+    }
+}
+
+impl Upstream for Sources {
+    fn tree(&mut self, version: Option<&str>) -> Result<PathBuf, BuildError> {
+        let checked = self.running.in_version(version.unwrap_or(self.running.version()))?;
+        self.unpack(checked.version()).map(|version| self.directory.path().join(version))
+    }
+
+    /// A file that only states the version is left out.
+    fn between(&mut self, Releases { from, to, .. }: &Releases) -> Result<Changes, BuildError> {
+        let trees = [self.tree(Some(from))?, self.tree(Some(to))?];
+        let mut changes = differing(&trees, &files(&trees[0]) | &files(&trees[1]));
+        changes.retain(|path, sides| {
+            let [old, new] =
+                sides.each_ref().map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()));
+            !path.to_string_lossy().contains("Version") || old.replace(from, to) != new
+        });
+        Ok(changes)
+    }
+}
+
+/// The dependencies in a POM that its users don't inherit, apart from those of tests.
+fn optional_dependencies(pom: &str) -> Vec<Coordinates> {
+    let Ok(document) = roxmltree::Document::parse(pom) else { return Vec::new() };
+    let lists = document.root_element().children().filter(|node| node.has_tag_name("dependencies"));
+    let read = |dependency: roxmltree::Node<'_, '_>| {
+        let value = |name| dependency.children().find(|node| node.has_tag_name(name))?.text();
+        let is_wanted = match value("scope") {
+            None | Some("compile") => value("optional") == Some("true"),
+            Some(scope) => scope == "provided",
+        };
+        let classifier = value("classifier").map(|name| format!(":jar:{name}")).unwrap_or_default();
+        let name = [value("groupId")?, value("artifactId")?, value("version")?].join(":") + &classifier;
+        Coordinates::parse(&name).filter(|_| is_wanted && value("type").is_none_or(|kind| kind == "jar"))
+    };
+    lists.flat_map(|list| list.children()).filter_map(read).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_compiler_needs_optional_and_provided_jars() {
+        let all = [
+            ("plain", ""),
+            ("optional", "<optional>true</optional>"),
+            ("provided", "<scope>provided</scope>"),
+            ("test", "<scope>test</scope><optional>true</optional>"),
+            ("native", "<scope>provided</scope><classifier>${os}</classifier>"),
+        ];
+        let all = all.map(|(name, more)| {
+            format!("<dependency><groupId>g</groupId><artifactId>{name}</artifactId><version>1</version>{more}</dependency>")
+        });
+        let found = optional_dependencies(&format!(
+            "<project xmlns='x'><dependencies>{}</dependencies></project>",
+            all.concat()
+        ));
+        assert_eq!(
+            found.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            ["g:optional:1", "g:provided:1"]
+        );
+    }
+}

@@ -1,0 +1,64 @@
+//! Ports the fix of each vulnerability by itself, and finds the fixes that can go live together. Go and jars share this part.
+//!
+//! ```text
+//!  recipe, commits, releases ─► changes ─► search ─► merge ─► one diff ─► build and comparison
+//!                                            ▲                                   │
+//!                                            └────────────── blame ◄─────────────┘
+//! ```
+
+pub(crate) mod blame;
+pub(crate) mod changes;
+pub(crate) mod commits;
+pub(crate) mod search;
+pub(crate) mod text;
+
+use std::collections::BTreeSet;
+
+use suture_advisory::recipe::Take;
+use suture_delta::report::Report;
+
+use self::blame::Complaint;
+use crate::{BuildError, ModuleFix, Pair};
+
+/// What has become of one fix.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FixState {
+    /// The last trial that passed contains it, as the change with this number.
+    Accepted(usize),
+    /// No source file of the program mentions a vulnerable function.
+    Unused,
+    /// It can't go live, for this reason.
+    Refused(String),
+}
+
+/// The result of building or comparing a trial.
+pub enum Trial<T> {
+    /// Nothing speaks against it.
+    Passed(T),
+    /// It leaves the program as it is.
+    Unchanged,
+    /// It can't go live.
+    Failed(Vec<Complaint>),
+}
+
+/// The fixes of one file. A trial is a set of numbered changes. The caller compares its builds, and reports the result.
+pub trait Ports {
+    /// The changes to build next, or `None` once each fix is decided.
+    fn next_trial(&mut self) -> Option<BTreeSet<usize>>;
+    /// The builds and the diff of a trial.
+    fn build(
+        &mut self,
+        trial: &BTreeSet<usize>,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<Trial<(Pair, ModuleFix)>, BuildError>;
+    /// The options that the comparison needs for a change.
+    fn options(&self, change: usize) -> &[String];
+    /// Takes the result of a trial. It has passed if there is no complaint.
+    fn report(&mut self, trial: &BTreeSet<usize>, complaints: &[Complaint]);
+    /// Whether a comparison names a changed function in the files of this change.
+    fn shows_in(&self, change: usize, report: &Report) -> bool;
+    /// The state of each fix, after the last trial.
+    fn states(&self) -> Vec<FixState>;
+    /// The smallest change of upstream that is known to contain a fix, as the start of a recipe.
+    fn draft(&self, fix: usize) -> Option<Take>;
+}

@@ -1,0 +1,136 @@
+//! Fetches single commits with `git`, so that the user's mirrors and logins count. Nothing is checked out.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use suture_advisory::recipe::{Commit, is_inner_path};
+use suture_os::command::{Leftovers, succeed};
+
+use super::changes::Changes;
+use crate::error::PortError;
+
+const TIMEOUT: Duration = Duration::from_mins(10);
+/// A larger commit is a release rather than a fix.
+const FILES_MAX: usize = 500;
+/// The directories with tests and documents.
+const ASIDE: [&str; 8] =
+    ["test", "tests", "testdata", "doc", "docs", "release-notes", ".changelog", ".github"];
+
+/// Remembers the repositories that can't be reached, so that each is waited for once.
+#[derive(Default)]
+pub(crate) struct Repositories(BTreeMap<String, String>);
+
+impl Repositories {
+    /// The subject of a commit, and its changes against its first parent.
+    pub(crate) fn changes(&mut self, commit: &Commit) -> Result<(String, Changes), PortError> {
+        let result = self.0.get(&commit.repository).cloned().map_or_else(|| fetch(commit), Err);
+        result.map_err(|said| {
+            if said.contains("unable to access") {
+                self.0.insert(commit.repository.clone(), said.clone());
+            }
+            PortError::NoCommit { commit: commit.to_string(), said }
+        })
+    }
+}
+
+fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<(String, Changes), String> {
+    let directory = tempfile::tempdir().map_err(|error| error.to_string())?;
+    let git = |arguments: &[&str]| {
+        let mut git = Command::new("git");
+        git.env("GIT_DIR", directory.path()).envs([("GIT_TERMINAL_PROMPT", "0"), ("LC_ALL", "C")]);
+        for variable in ["GIT_WORK_TREE", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR"] {
+            git.env_remove(variable);
+        }
+        let run = succeed(git.args(arguments), TIMEOUT, Leftovers::Kill);
+        run.map(|run| run.stdout.bytes()).map_err(|why| format!("`git` {why}"))
+    };
+    let text = |arguments: &[&str]| git(arguments).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    git(&["init", "--quiet", "--bare", "--template="])?;
+    git(&["fetch", "--quiet", "--no-tags", "--depth=2", "--", repository, hash])?;
+    let listed = text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
+    let mut changes = Changes::new();
+    // Each entry is `:MODE MODE OLD NEW STATUS`, and then a path.
+    for [entry, path] in listed.split('\0').collect::<Vec<_>>().as_chunks().0 {
+        if changes.len() == FILES_MAX {
+            return Err(format!("it changes more than {FILES_MAX} files"));
+        }
+        let [old, new] = [2, 3].map(|at| {
+            let blob = entry.split(' ').nth(at).filter(|blob| blob.contains(|digit| digit != '0'));
+            blob.map(|blob| git(&["cat-file", "blob", blob]).map(Into::into)).transpose()
+        });
+        changes.insert(path.into(), [old?, new?]);
+    }
+    Ok((text(&["rev-list", "--max-count=1", "--format=%s", hash])?.lines().skip(1).collect(), changes))
+}
+
+/// The changes of these files of a component, which may lie in any directory of its repository.
+pub(super) fn named(changes: &Changes, files: impl Iterator<Item = PathBuf>) -> Changes {
+    let find = |file: PathBuf| {
+        let matching = changes.iter().filter(|(path, _)| path.ends_with(&file));
+        let (_, sides) = matching.min_by_key(|(path, _)| path.iter().count())?;
+        Some((file, sides.clone()))
+    };
+    files.filter_map(find).collect()
+}
+
+/// The changes by their paths in a component, of which `trees` are releases. All code of the commit must be in it.
+pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, PortError> {
+    let has = |path: &Path| trees.iter().any(|tree| tree.join(path).is_file());
+    let mut roots = changes
+        .keys()
+        .filter(|path| !is_aside(path))
+        .filter_map(|path| path.ancestors().filter(|root| path.strip_prefix(root).is_ok_and(has)).last());
+    let (root, mut found) = (roots.next().map(Path::to_owned), Changes::new());
+    for (path, sides) in changes {
+        let inner = root.as_ref().and_then(|root| path.strip_prefix(root).ok());
+        let is_published = inner.is_some_and(has);
+        let is_code = path.extension().is_some_and(|end| end == "go" || end == "java");
+        if is_test(&path) || is_aside(&path) && !(is_code && is_published) {
+            continue;
+        }
+        // Requirements are not ported, and a missing file may belong to a nested module.
+        let is_own = |inner: &&Path| {
+            is_inner_path(&inner.to_string_lossy())
+                && !inner.ends_with("go.mod")
+                && (is_published || sides[0].is_none())
+        };
+        let inner =
+            inner.filter(is_own).ok_or_else(|| PortError::Outside { file: path.display().to_string() })?;
+        found.insert(inner.to_owned(), sides);
+    }
+    Ok(found)
+}
+
+fn is_test(path: &Path) -> bool {
+    path.to_string_lossy().ends_with("_test.go")
+}
+
+fn is_aside(path: &Path) -> bool {
+    is_test(path)
+        || path.extension().is_some_and(|end| end == "md" || end == "adoc")
+        || path.iter().any(|name| ASIDE.iter().any(|aside| name == *aside))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_commit_with_code_of_another_component_is_no_whole_fix() {
+        let tree = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(tree.path().join("org/doc")).unwrap();
+        for file in ["org/Gate.java", "org/doc/Page.java", "go.mod"] {
+            std::fs::write(tree.path().join(file), "").unwrap();
+        }
+        let with = |other: &str| {
+            let sides = [b"a", b"b"].map(|text| Some(text[..].into()));
+            let changes = ["core/main/org/Gate.java", other].map(|path| (path.into(), sides.clone()));
+            located(changes.into(), &[tree.path()]).map(|found| found.len()).ok()
+        };
+        assert_eq!(["core/test/org/GateTest.java", "NEWS.md"].map(with), [Some(1); 2]);
+        assert_eq!(with("core/main/org/doc/Page.java"), Some(2));
+        assert_eq!(["web/main/org/Web.java", "core/pom.xml", "core/main/go.mod"].map(with), [None; 3]);
+    }
+}

@@ -1,0 +1,21 @@
+//! Asks running JVMs beforehand whether a delta would protect them, so that another fix can be tried.
+
+use suture_delta::format;
+use suture_delta::jvm::{Condition, Fact};
+use suture_jvm::Jvm;
+
+/// The conditions of a delta that hold in these JVMs. Without an answer, each changed class counts as initialised.
+///
+/// This only guides the choice of fixes. Each JVM checks the conditions again when it is patched.
+pub fn obstacles(delta: &[u8], witnesses: &[i32]) -> Vec<Condition> {
+    let Ok(delta) = format::read(delta) else { return Vec::new() };
+    let Some(classes) = delta.meta.kind.classes() else { return Vec::new() };
+    let answers: Vec<_> = witnesses.iter().filter_map(|pid| Jvm::of(*pid)?.obstacles(&delta).ok()).collect();
+    let is_likely =
+        |condition: &&Condition| condition.refuses && matches!(condition.facts[..], [Fact::Initialised(_)]);
+    if answers.is_empty() {
+        classes.conditions.iter().filter(is_likely).cloned().collect()
+    } else {
+        answers.concat()
+    }
+}
