@@ -34,6 +34,9 @@ pub struct Settings {
     /// Whether processes of the service, other than the first, end in normal use.
     #[serde(default)]
     pub(crate) short_lived_workers: bool,
+    /// Whether a hook repairs data for good, so that a revert need not bring the vulnerability back.
+    #[serde(default)]
+    pub(crate) lasting_repair: bool,
     #[serde(default)]
     pub(crate) environment: BTreeMap<String, String>,
     #[serde(default)]

@@ -92,6 +92,7 @@ fn settings(path: &Path, recipe: &Recipe) -> Result<Table, Failure> {
             .help("`suture rehearse --help` lists its keys")
     })?;
     table.insert("probe".to_owned(), recipe.probe.as_str().into());
+    table.insert("lasting_repair".to_owned(), recipe.hook().is_some().into());
     table.insert("verifies".to_owned(), vec![recipe.advisory.as_str()].into());
     if let Some(environment) = table.entry("environment").or_insert(Table::new().into()).as_table_mut() {
         environment.insert("ADVISORY".to_owned(), recipe.advisory.as_str().into());

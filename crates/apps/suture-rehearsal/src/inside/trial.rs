@@ -58,6 +58,7 @@ pub(super) fn run(job: &Job) -> Answer {
     };
     let mut run = Run::start(job)?;
     let applies = |(name, _): &&Step<'_>| match *name {
+        "hole-returns" => !job.settings.lasting_repair,
         "tests" => job.settings.tests.is_some(),
         "old-connections" => matches!(job.trial, Trial::Protected { probe_holds: true }),
         _ => true,

@@ -21,6 +21,7 @@ const FILE: &str = r#"The rehearsal file (a shell runs the commands):
   snapshot.fingerprint = "checks/root" # prints the same for the same state
   # The defaults of the other keys:
   short_lived_workers = false
+  lasting_repair = false
   environment = {}
   compare = { output = true, runs = 3, time_ratio = 1.5, memory_ratio = 1.25 }
   limits = { timeout = "5m", space_mib = 1024 }

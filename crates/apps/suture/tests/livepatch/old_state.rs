@@ -77,3 +77,15 @@ fn a_lock_is_released_by_the_version_that_took_it() {
         assert_eq!(codes(&Pair::build("c/lock_pair.c", compiler).try_diff(&[])), ["never-returns begin"]);
     }
 }
+
+#[test]
+fn only_a_hook_after_the_switch_repairs_with_a_changed_function() {
+    for (hook, exit, limit) in [("suture_pre_apply", 6, "9"), ("suture_post_apply", 0, "1")] {
+        let pair = Pair::build("c/reloading_hook.c", &format!("gcc -O2 -DHOOK={hook}"));
+        pair.diff();
+        let mut target = pair.start();
+        assert_eq!(target.ask(""), "9");
+        assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(exit));
+        assert_eq!(target.ask(""), limit);
+    }
+}

@@ -64,7 +64,10 @@ pub(super) fn compare(
     };
     let edits: Vec<_> =
         changed.iter().filter(|(.., why)| *why != super::transient::OWNS).map(versions).collect();
-    let hooked = reached_by(same, &new, &["suture_pre_apply", "suture_post_apply"]);
+    // Before the switch, a call of a changed function runs its old code, and repairs nothing.
+    let prepared =
+        reached_by(same, &new, "suture_pre_apply", &|id| changed.iter().all(|(_, after, _)| *after != id));
+    let hooked = &prepared | &reached_by(same, &new, "suture_post_apply", &|_| true);
     let touched: BTreeSet<_> = hooked.iter().filter_map(|id| to_old(*id)).collect();
     let is_repaired = |id: EntityId, Stale { variables, .. }: &Stale| {
         let is_added =
@@ -93,7 +96,7 @@ pub(super) fn compare(
             why: "may be suspended in a coroutine, which resumes in the old code".to_owned(),
         },
     ));
-    found.refusals.extend(new_variables(same, &old, &new, options));
+    found.refusals.extend(new_variables(same, &old, &new, &prepared, options));
     for id in variables::renumbered(&edits).difference(&touched) {
         let entity = same.old.entity(*id);
         let message = "new code stores other numbers in it and tests it for other numbers, so its live value would change its meaning";
@@ -117,22 +120,26 @@ pub(super) fn compare(
     found
 }
 
-/// The functions and objects of the new build that these hooks refer to, directly or indirectly.
-fn reached_by(same: &Same<'_, '_, '_>, new: &Program<'_, '_>, hooks: &[&str]) -> BTreeSet<EntityId> {
-    let hooks: Vec<_> = hooks.iter().filter_map(|name| hook(same, name)).collect();
-    if hooks.is_empty() { BTreeSet::new() } else { new.index().below(hooks) }
+/// The functions and objects of the new build that a hook refers to, directly or through those that `passes` accepts.
+fn reached_by(
+    same: &Same<'_, '_, '_>,
+    new: &Program<'_, '_>,
+    name: &str,
+    passes: &dyn Fn(EntityId) -> bool,
+) -> BTreeSet<EntityId> {
+    hook(same, name).map(|hook| new.index().below_where(vec![hook], passes)).unwrap_or_default()
 }
 
+/// New code may run before a `suture_post_apply` hook does, so only what is `prepared` earlier has a value.
 fn new_variables<'d>(
     same: &Same<'_, '_, 'd>,
     old: &Program<'_, 'd>,
     new: &Program<'_, 'd>,
+    prepared: &BTreeSet<EntityId>,
     options: &Options,
 ) -> Vec<Refusal> {
     let is_live = |id| same.pairs.old_of(id).is_some();
     let phases = Phases::new(new, &is_live);
-    // New code may run before a `suture_post_apply` hook does.
-    let prepared = reached_by(same, new, &["suture_pre_apply"]);
     let of_base = || options.below.iter().flat_map(|base| &base.delta.meta.report.data);
     let added = (0..).zip(&same.new.entities).filter(|(id, entity)| {
         new.is_variable(*id)

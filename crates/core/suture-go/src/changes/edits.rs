@@ -23,6 +23,8 @@ pub(super) struct Edits<'p, 'd> {
     pub(super) all: Vec<Edit<'d>>,
     /// The functions and variables that hooks use when the patch is applied.
     pub(super) hooked: BTreeSet<&'d str>,
+    /// Those of the hook before the switch. New code may run before the other one does.
+    pub(super) prepared: BTreeSet<&'d str>,
 }
 
 impl<'p, 'd> Edits<'p, 'd> {
@@ -45,13 +47,18 @@ impl<'p, 'd> Edits<'p, 'd> {
             })
         };
         let all = old_code.iter().filter_map(|(id, _)| edit(*id)).collect();
-        let (new, applying) = (&sides[1], || hooks[..2].iter().flatten().copied());
-        let used = reach(applying(), usize::MAX, |id| {
-            let is_followed =
-                new.is_function(id) && (!names::is_standard(new.name(id)) || pairs.old_of(id).is_none());
-            new.targets(id).filter(move |_| is_followed)
-        });
-        let hooked = used.into_iter().map(|id| new.name(id)).collect();
-        Self { pairs, sides, all, hooked }
+        let new = &sides[1];
+        let used = |hook: Option<Id>, is_switched: bool| {
+            // Before the switch, a call of a replaced function runs its old code, and repairs nothing.
+            let is_current = |id: &Id| is_switched || replaced.iter().all(|(_, after, _)| after != id);
+            reach(hook.filter(is_current), usize::MAX, |id| {
+                let is_followed =
+                    new.is_function(id) && (!names::is_standard(new.name(id)) || pairs.old_of(id).is_none());
+                new.targets(id).filter(move |target| is_followed && is_current(target))
+            })
+        };
+        let [prepared, later]: [BTreeSet<_>; 2] = [used(hooks[0], false), used(hooks[1], true)]
+            .map(|all| all.into_iter().map(|id| new.name(id)).collect());
+        Self { pairs, sides, all, hooked: &prepared | &later, prepared }
     }
 }

@@ -15,7 +15,7 @@ use crate::names;
 pub(super) fn compare(edits: &Edits<'_, '_>, options: &Options) -> Vec<Refusal> {
     let [old, new] = &edits.sides;
     let is_open =
-        |name: &str| options.data.get(name) != Some(&DataAction::Keep) && !edits.hooked.contains(name);
+        |name: &str| options.data.get(name) != Some(&DataAction::Keep) && !edits.prepared.contains(name);
     let [lost, added] = [(old, new), (new, old)].map(|(side, other)| {
         let all = side
             .program
@@ -28,7 +28,7 @@ pub(super) fn compare(edits: &Edits<'_, '_>, options: &Options) -> Vec<Refusal> 
         let message =
             "the fix makes it longer and changes code that uses it, but the process has the short one";
         let help = format!(
-            "replace it in a hook, or {RESTART}; if the old length is safe, say --data '{}=keep'",
+            "replace it in a PreApply hook, or {RESTART}; if the old length is safe, say --data '{}=keep'",
             new.name(id)
         );
         refusals.push(new.program.refusal(id, RefusalCode::InitialiserChanged, message, &help));
@@ -61,7 +61,7 @@ pub(super) fn compare(edits: &Edits<'_, '_>, options: &Options) -> Vec<Refusal> 
                     new.name(setter)
                 ),
                 format!(
-                    "set it at its first use or in a hook, or {RESTART}; if its initial value is right, say --data '{name}=keep'"
+                    "set it at its first use or in a PreApply hook, or {RESTART}; if its initial value is right, say --data '{name}=keep'"
                 ),
             )
         } else {

@@ -31,6 +31,7 @@ impl Trials<'_> {
                 Trial::Passed(result) => Some(result),
                 Trial::Unchanged => None,
                 Trial::Failed(complaints) => {
+                    tracing::debug!(?changes, ?complaints);
                     self.fixes.report(&changes, &complaints);
                     continue;
                 }
@@ -77,7 +78,6 @@ impl Trials<'_> {
         let compared =
             compare(self.artifact, &pair, &Settings { choices, ..self.settings.clone() }, self.observer)?;
         let complaints = [Complaint::of_report(&compared.report), self.old_state(&pair, &compared)].concat();
-        tracing::debug!(?changes, ?complaints);
         Ok(match compared.delta {
             _ if !complaints.is_empty() => Trial::Failed(complaints),
             None => Trial::Unchanged,

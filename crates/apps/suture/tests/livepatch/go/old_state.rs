@@ -102,6 +102,20 @@ fn ordinary_fixes_and_repaired_results_are_protected() {
     assert_eq!(target.ask("1000"), "49");
 }
 
+#[test]
+fn a_hook_before_the_switch_repairs_nothing_with_a_changed_function() {
+    let source = r#"package main
+«|import "example.org/own/hook"
+func init() { hook.PreApply(func() error { early(); return nil }); hook.PostApply(func() error { late(); return nil }) }»
+var first, second int
+func early() { first = «1|2» }
+func late() { second = «1|2» }
+func main() { early(); late(); for { println(first, second) } }
+"#;
+    let (_, built) = changed(INSTALLED, source, "");
+    assert_eq!(listed(&built, "already_run", &["function"]), ["main.early"]);
+}
+
 /// `lazy`, `late` and `calls` get their values in a running process.
 const UNSET: &str = r#"package main
 import ("sync"; "time")

@@ -56,11 +56,11 @@ sed -i '/^missing/d; s/""/"A test."/; s/source.go/&:11/; s/$/\r/' "$RECIPES/seco
 recipe CVE-2099-0003 example.org/answer 1.0.0 << 'END'
 hook = "reload"
 take = [{ releases = "1.0.0..1.0.1", files = ["source.go:14"] }]
-edit = [{ file = "source.go", after = 'func reload(applied bool) error { if kept = "old"; applied { load() }; return nil }' }]
+edit = [{ file = "source.go", after = 'func reload() error { kept = "new"; return nil }' }]
 END
 recipe CVE-2099-0004 example.org/answer 1.0.0 <<< 'not_affected = "It needs a setting of a later version."'
 exits '[01]' suture fix goserver --yes --probation 1s --json
 states patched patched patched not-affected
 answers 'new new new'
 exits 0 suture fix --undo --yes
-answers 'old old old'
+answers 'old old new'

@@ -75,7 +75,16 @@ impl<'d> Index<'d> {
 
     /// The functions, and all that they refer to directly or indirectly.
     pub(super) fn below(&self, functions: Vec<EntityId>) -> BTreeSet<EntityId> {
-        closure(&self.forward, functions, &|_| true)
+        self.below_where(functions, &|_| true)
+    }
+
+    /// The same, as far as `passes` accepts them.
+    pub(super) fn below_where(
+        &self,
+        functions: Vec<EntityId>,
+        passes: &dyn Fn(EntityId) -> bool,
+    ) -> BTreeSet<EntityId> {
+        closure(&self.forward, functions, passes)
     }
 
     /// The functions and their direct and indirect users, as far as `passes` accepts them.

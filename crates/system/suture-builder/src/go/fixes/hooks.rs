@@ -1,4 +1,6 @@
 //! Declares the hooks of recipes. A patch has one hook of each kind, so a generated function calls them all.
+//!
+//! Nothing undoes a repair, because a later patch that replaces this one relies on it too.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -8,7 +10,7 @@ use crate::go::files::go_files;
 
 const LIBRARY: &str = include_str!("../../../../../../hooks/go/hook/hook.go");
 
-/// The files that run these functions of a package after an apply and before a revert. `import` is the path of the module in `tree`.
+/// The files that run these functions of a package before the switch. `import` is the path of the module in `tree`.
 pub(super) fn files(
     import: &str,
     tree: &Path,
@@ -22,14 +24,11 @@ pub(super) fn files(
         clauses.filter_map(|rest| super::source::words(rest).next()).min_by_key(|name| *name == "main");
     let mut text = format!(
         "package {}\n\nimport suturehook \"{import}/internal/suturehook\"\n\n\
-         func init() {{\n\tsuturehook.PostApply(sutureApplied)\n\tsuturehook.PreRevert(sutureReverting)\n}}\n\n\
-         func sutureApplied() error {{ return sutureHooks(true) }}\n\n\
-         func sutureReverting() error {{ return sutureHooks(false) }}\n\n\
-         func sutureHooks(applied bool) error {{\n",
+         func init() {{ suturehook.PreApply(sutureHooks) }}\n\nfunc sutureHooks() error {{\n",
         package.unwrap_or_default()
     );
     for function in functions {
-        let _ = writeln!(text, "\tif err := {function}(applied); err != nil {{\n\t\treturn err\n\t}}");
+        let _ = writeln!(text, "\tif err := {function}(); err != nil {{\n\t\treturn err\n\t}}");
     }
     [
         ("internal/suturehook/hook.go".into(), LIBRARY.to_owned()),

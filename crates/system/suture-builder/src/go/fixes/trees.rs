@@ -112,8 +112,14 @@ impl<'a> Trees<'a> {
         let runtime = ["runtime", SETTINGS].map(|path| (STANDARD.to_owned(), path.into()));
         let runtime = self.imported(runtime.into(), versions, &is_private)?;
         let is_in_runtime = roots.iter().any(|root| runtime.contains(root));
+        // A flaw of a cryptographic primitive is published for that primitive, and not only for the protocols above it.
+        let is_primitive = roots
+            .iter()
+            .any(|(_, path)| path.starts_with("crypto") && !path.ends_with("tls") && !path.ends_with("x509"));
         self.imported(roots, versions, &|package| {
-            is_private(package) && (is_in_runtime || !runtime.contains(package))
+            (is_primitive || !package.1.starts_with("crypto/internal/fips140"))
+                && is_private(package)
+                && (is_in_runtime || !runtime.contains(package))
         })
     }
 
