@@ -245,7 +245,13 @@ impl History<'_> {
             Ok(Standing::FixedIn(other)) => compare(self.ecosystem, other, &release) == Some(Ordering::Equal),
             standing => standing == Ok(Standing::Unaffected),
         };
-        let is_sound = packages().all(agrees) && !others.iter().any(|package| package.begins_with(&release));
+        // A release beyond the versions that a recipe calls unaffected may bring that vulnerability.
+        let mut recipes = running.keys().filter_map(|other| self.advisories.recipe(other, from));
+        let is_beyond =
+            recipes.any(|recipe| recipe.not_affected.is_some() && !recipe.serves(&from.name, &release));
+        let is_sound = packages().all(agrees)
+            && !is_beyond
+            && !others.iter().any(|package| package.begins_with(&release));
         let imports = || packages().flat_map(|package| &package.imports);
         let has_symbols = imports().all(|import| !import.symbols.is_empty());
         let symbols = imports().filter(|_| has_symbols).flat_map(|import| &import.symbols);

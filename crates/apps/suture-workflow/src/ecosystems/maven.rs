@@ -4,14 +4,14 @@ use std::fs;
 use std::path::Path;
 
 use suture_advisory::incoming::FixLocation;
-use suture_builder::{Origins, Release};
+use suture_builder::Release;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::pipeline::{PackageFix, Subject};
 use suture_host::{Failure, files};
 use suture_proposal::rehearsal;
 
 use super::{Job, Registry, Rehearsal, package};
-use crate::machine::write;
+use crate::machine::{scratch, write};
 use crate::supply::failure;
 
 pub(super) struct Maven;
@@ -53,19 +53,23 @@ impl Registry for Maven {
     }
 
     fn rehearsal(&self, job: &Job<'_>, work: &Path) -> Result<Option<Rehearsal>, Failure> {
-        let Some(release) = Release::of_maven(&Release::coordinates(job.from, &job.target.path)) else {
+        let Some(Release::Maven(coordinates, _)) =
+            Release::of_maven(&Release::coordinates(job.from, &job.target.path))
+        else {
             return Ok(None);
         };
-        let jars = release.fetch(job.to, Origins::default(), &mut |_| ());
-        let jars = jars.map_err(|error| failure("the jars can't be fetched", &error))?;
+        let fetched = scratch()?;
+        let jar = coordinates
+            .copy_into(fetched.path())
+            .map_err(|error| failure("the jars can't be fetched", &error))?;
         // It has the jars of another version only if that was rehearsed before.
         let _ = fs::remove_dir_all(work.join("lib"));
-        let beside = jars.path.parent().into_iter().flat_map(fs::read_dir).flatten().flatten();
+        let beside = jar.parent().into_iter().flat_map(fs::read_dir).flatten().flatten();
         for file in beside.filter(|entry| entry.path().is_file()) {
             write(&work.join("lib").join(file.file_name()), 0o644, files::read(&file.path(), "the jar")?)?;
         }
         write(&work.join(rehearsal::LOADER.0), 0o644, rehearsal::LOADER.1)?;
-        let name = jars.path.file_name().unwrap_or_default().to_string_lossy();
+        let name = jar.file_name().unwrap_or_default().to_string_lossy();
         let warning =
             Some(format!("the copy has only loaded and verified the classes of {name}, and has run none"));
         Ok(rehearsal::of_jar(&name).map(|settings| Rehearsal { settings, warning }))

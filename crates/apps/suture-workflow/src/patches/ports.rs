@@ -51,7 +51,7 @@ impl Maker<'_> {
                 }
                 (Fate::Live, _, Some(recipe)) => {
                     self.voice
-                        .note(&clean(&format!("{id} is fixed {}", recipe.statements().join(" It is "))));
+                        .note(&clean(&format!("{id} is ported {}", recipe.statements().join(" It is "))));
                 }
                 _ => {}
             }

@@ -51,6 +51,7 @@ scenarios! {
     team_builder
     team_exposure
     team_proposal
+    team_recipe
 }
 
 #[test]

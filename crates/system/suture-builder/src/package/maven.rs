@@ -91,7 +91,14 @@ impl Coordinates {
         })
     }
 
-    /// Puts this jar with those that it needs into a directory. Returns its path, and the content of the version `to`.
+    /// Puts this jar with those that it needs into a directory, and returns its path.
+    pub fn copy_into(&self, directory: &Path) -> Result<PathBuf, BuildError> {
+        copy_dependencies(&self.element(true), directory)?
+            .map_err(|said| self.missing(self.version(), said))?;
+        Ok(directory.join(self.file()))
+    }
+
+    /// The same, which also returns the content of the version `to`.
     pub(super) fn fetch(
         &self,
         watch: &Watch,

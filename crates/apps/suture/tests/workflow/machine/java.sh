@@ -44,3 +44,20 @@ start_java() {
   local installed=(/usr/lib/jvm/java-*-openjdk-amd64/bin/java)
   start "${installed[0]}" -Xmx32m -XX:-UsePerfData "$@"
 }
+
+# Usage: maven_release VERSION < SOURCE   Publishes `answer` with its sources, for a stand-in of Maven.
+# There a range stands for the release before its end.
+maven_release() {
+  mkdir -p repository
+  tee Answer.java | java_jar answer "$1" Answer
+  zip --quiet "repository/answer-$1-sources.jar" Answer.java
+  cp "answer-$1.jar" repository
+  cat > bin/mvn << END
+#!/bin/bash -e
+[[ \$* != *effective-pom* ]]
+[[ ! \$* =~ -Dartifact=org.example:answer:([0-9.]+) ]] || cp "$WORK/repository/answer-\${BASH_REMATCH[1]}.jar" .
+[[ \$(< pom.xml) =~ answer.*1.0.([0-9])(.?)./version..classifier.(sources)? ]]
+cp "$WORK/repository/answer-1.0.\$((BASH_REMATCH[1] - \${#BASH_REMATCH[2]}))\${BASH_REMATCH[3]:+-sources}.jar" .
+END
+  chmod +x bin/mvn
+}

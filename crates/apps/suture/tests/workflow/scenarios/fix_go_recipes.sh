@@ -58,7 +58,7 @@ hook = "reload"
 take = [{ releases = "1.0.0..1.0.1", files = ["source.go:14"] }]
 edit = [{ file = "source.go", after = 'func reload() error { kept = "new"; return nil }' }]
 END
-recipe CVE-2099-0004 example.org/answer 1.0.0 <<< 'not_affected = "It needs a setting of a later version."'
+recipe CVE-2099-0004 example.org/answer 1.0.0..1.0.1 <<< 'not_affected = "It needs a setting of a later version."'
 exits '[01]' suture fix goserver --yes --probation 1s --json
 states patched patched patched not-affected
 answers 'new new new'

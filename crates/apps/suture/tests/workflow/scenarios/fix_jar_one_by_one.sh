@@ -2,17 +2,6 @@
 # No release of a jar can go live as a whole. Its fixes are compiled from a commit, a single release and a recipe.
 . "$(dirname "$0")/../machine.sh"
 
-# A stand-in for Maven, with one artifact. A range stands for the release before its end.
-mkdir repository
-cat > bin/mvn << END
-#!/bin/bash -e
-[[ \$* != *effective-pom* ]]
-[[ ! \$* =~ -Dartifact=org.example:answer:([0-9.]+) ]] || cp "$WORK/repository/answer-\${BASH_REMATCH[1]}.jar" .
-[[ \$(< pom.xml) =~ answer.*1.0.([0-9])(.?)./version..classifier.(sources)? ]]
-cp "$WORK/repository/answer-1.0.\$((BASH_REMATCH[1] - \${#BASH_REMATCH[2]}))\${BASH_REMATCH[3]:+-sources}.jar" .
-END
-chmod +x bin/mvn
-
 # Usage: code FIRST SECOND THIRD [CONSTANT]
 code() {
   cat << END
@@ -29,11 +18,7 @@ public class Answer {
 }
 END
 }
-release() {
-  code "${@:2}" | tee Answer.java | java_jar answer "$1" Answer
-  zip --quiet "repository/answer-$1-sources.jar" Answer.java
-  cp "answer-$1.jar" repository
-}
+release() { code "${@:2}" | maven_release "$1"; }
 release 1.0.0 old old old
 java_daemon
 release 1.0.1 new old new OFF

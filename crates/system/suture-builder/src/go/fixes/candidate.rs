@@ -22,10 +22,12 @@ use crate::ports::text::Content;
 pub(super) enum Method {
     /// The packages are taken as the fixed version has them.
     Upgrade,
+    /// A recipe is merged, even into an upgraded package: it may do more than upstream for a running process.
+    Recipe,
     /// What the fixing release has changed in them is merged into the running version.
     Backport,
-    /// Its commits or its recipe are merged into the running version.
-    Pick,
+    /// Its commits are merged into the running version.
+    Commits,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -99,7 +101,8 @@ impl Candidate {
         let before = self.before.clone().or(number(&self.module, running).ok())?;
         let files = self.files.iter().filter(|file| file.owner.0 == self.module && file.old != file.new);
         let releases = Releases::new(&before.to_string(), &self.version.to_string());
-        (self.method != Method::Pick).then(|| take_of(releases, files.map(|file| &file.path)))
+        matches!(self.method, Method::Upgrade | Method::Backport)
+            .then(|| take_of(releases, files.map(|file| &file.path)))
     }
 
     fn pick(
@@ -126,7 +129,7 @@ impl Candidate {
         let (files, version) = (picked(trees, module, &tree, changes), number(module, &fix.version)?);
         let hook = fix.recipe.as_ref().and_then(|recipe| recipe.hook());
         Ok(Some(Self {
-            method: Method::Pick,
+            method: if fix.recipe.is_some() { Method::Recipe } else { Method::Commits },
             module: module.to_owned(),
             packages: files.iter().map(|file| (file.owner.clone(), version.clone())).collect(),
             version,

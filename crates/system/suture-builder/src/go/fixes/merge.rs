@@ -85,9 +85,8 @@ impl Merger {
             let key = (file.owner.0.clone(), file.path.clone());
             let content = match candidate.method {
                 Method::Upgrade if level == Some(version) => file.new.clone(),
-                Method::Backport | Method::Pick
-                    if (level < Some(version) || candidate.hook.is_some()) && merged.insert(file) =>
-                {
+                Method::Upgrade => continue,
+                method if (level < Some(version) || method == Method::Recipe) && merged.insert(file) => {
                     let ours = files.get(&key).map_or(&file.running, |(content, _)| content);
                     self.0
                         .merge([ours, &file.old, &file.new])?

@@ -103,8 +103,7 @@ impl Sources {
         let (own, optional) = (self.running.element(true), self.optional()?);
         // Most files compile without the optional ones, of which some may be unpublished.
         if optional.is_empty() || copy_dependencies(&[&*own, &optional].concat(), into)?.is_err() {
-            copy_dependencies(&own, into)?
-                .map_err(|said| self.running.missing(self.running.version(), said))?;
+            return self.running.copy_into(into);
         }
         Ok(into.join(self.running.file()))
     }
