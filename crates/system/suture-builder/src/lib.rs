@@ -32,6 +32,7 @@ mod error;
 mod go;
 mod interrupt;
 mod isolated;
+mod module_fix;
 mod package;
 mod package_file;
 mod patch;
@@ -52,7 +53,8 @@ pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};
 pub use go::fixes::GoFixes;
 pub use go::recipe::Recipe;
-pub use go::versions::{ModuleChange, ModuleFix};
+pub use go::versions::ModuleChange;
+pub use module_fix::ModuleFix;
 pub use package::{
     Contents, Database, Fix, Installed, JarFixes, Jars, Listing, News, Offers, Origins, Ownership,
     PackageOrder, Program, Release, Remedy, Replaced, System, Unknown, Upgrade, Waiting, build_package,

@@ -47,12 +47,15 @@ fn jars(source: &str, release: u8) -> Pair {
                 .filter_map(|file| file.split_once('\n'))
                 .filter(|(path, _)| !path.is_empty())
             {
-                let package = path.split('/').next().unwrap();
+                let (package, _) = path.rsplit_once('/').unwrap();
                 fs::create_dir_all(directory.join(name).join(package)).unwrap();
                 let (file, text) = if path.contains('.') {
                     (path.to_owned(), code.to_owned())
                 } else {
-                    (format!("{path}.java"), format!("package {package}; {IMPORTS}\n{code}"))
+                    (
+                        format!("{path}.java"),
+                        format!("package {}; {IMPORTS}\n{code}", package.replace('/', ".")),
+                    )
                 };
                 fs::write(directory.join(name).join(file), text).unwrap();
             }
@@ -60,9 +63,9 @@ fn jars(source: &str, release: u8) -> Pair {
         let script = format!(
             r#"quick='-J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC'
             for side in old new; do
-              javac $quick --release {release} -encoding UTF-8 -nowarn -Xlint:-options -d classes $side/*/*.java "$0"
+              javac $quick --release {release} -encoding UTF-8 -nowarn -Xlint:-options -d classes $(find $side -name '*.java' | sort) "$0"
               mv classes/Shell.class .
-              rm $side/*/*.java
+              find $side -name '*.java' -delete
               cp -r $side/. classes
               jar $quick cf app.$side.jar -C classes .
               rm -r classes $side

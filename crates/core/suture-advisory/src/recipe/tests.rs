@@ -1,3 +1,5 @@
+//! Sound, mistaken and damaged recipes.
+
 use proptest::prelude::*;
 
 use super::*;

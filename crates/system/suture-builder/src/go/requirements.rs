@@ -11,8 +11,9 @@ use suture_os::command::{Leftovers, Run};
 
 use super::modules::{STANDARD, fetch, is_path};
 use super::recipe::Recipe;
-use super::versions::{ModuleChange, ModuleFix};
+use super::versions::ModuleChange;
 use crate::error::{BuildError, GoError};
+use crate::module_fix::ModuleFix;
 
 const READ_TIMEOUT: Duration = Duration::from_mins(5);
 

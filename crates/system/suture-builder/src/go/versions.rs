@@ -1,17 +1,16 @@
 //! Makes the fix that takes a module of a Go program to another version, as a whole or in some files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
-
-use suture_fleet_api::software::Component;
 
 use super::files::{built_from, go_files, has_go_files, is_go};
 use super::modules::{STANDARD, fetch, is_path};
 use super::port;
 use super::recipe::Recipe;
 use crate::error::{BuildError, GoError};
+use crate::module_fix::ModuleFix;
 use crate::patch;
 
 /// From this version of the language on, each round of a loop has its own variables.
@@ -26,17 +25,6 @@ pub struct ModuleChange {
     /// The program's own, unless another is named.
     pub(crate) from: Option<String>,
     pub(crate) to: String,
-}
-
-/// The fix that takes modules or crates to other versions.
-#[derive(Debug, Default)]
-pub struct ModuleFix {
-    /// Its diff.
-    pub diff: Vec<u8>,
-    /// The versions that it contains in full, including the dependencies that they require.
-    pub raised: Vec<Component>,
-    /// The required versions of the Go modules that the program doesn't link so far.
-    pub(crate) unlinked: BTreeMap<String, String>,
 }
 
 impl FromStr for ModuleChange {

@@ -22,4 +22,5 @@ prints "edits Answer.java with code that is NOT UPSTREAM'S"
 exits 0 by rob suture approve answer --yes --reason 'The daemon has no peers.' --json
 exits 0 timeout 5m suture rollout watch "$(jq --raw-output .name <<< "$OUT")"
 answers fixed
+printf '%s\n' '[critical]' 'none = "no node that runs it is a member of a consensus group"' > suture.toml
 exits 0 suture reproduce "$(find /var/lib/suture* -name '*.bundle' -print -quit)"

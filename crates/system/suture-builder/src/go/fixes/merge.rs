@@ -10,7 +10,8 @@ use super::trees::{ModulePath, Trees, Versions};
 use crate::error::{BuildError, PortError};
 use crate::go::modules::{STANDARD, spelt};
 use crate::go::requirements::{component, raise};
-use crate::go::versions::{ModuleFix, Target};
+use crate::go::versions::Target;
+use crate::module_fix::ModuleFix;
 use crate::ports::text::{Content, Merges};
 
 /// The new content of each file, with the last change that went into it.

@@ -78,7 +78,7 @@ static int run_guarded(const uint8_t *code, uint64_t target)
 
 struct pair {
 	char name[64];
-	uint64_t changes_r11, target;
+	uint64_t changes_r11, target, undefined_flags;
 	uint8_t original[ROOM], changed[ROOM];
 };
 
@@ -121,7 +121,7 @@ int main(int count, char **arguments)
 			int area = STACK_LEN / 2 - RED_ZONE;
 			const char *what = signal ? "ends with a signal"
 				: memcmp(after.registers, expected.registers, sizeof after.registers) ? "registers"
-				: after.flags != expected.flags ? "flags"
+				: (after.flags ^ expected.flags) & ~pair.undefined_flags ? "flags"
 				: memcmp(after.extended, expected.extended, sizeof after.extended) ? "vector registers"
 				: memcmp(objects, (void *)(uintptr_t)OBJECTS, OBJECTS_LEN) ? "memory"
 				: memcmp(old_stack + area, stack + area, STACK_LEN - area) ? "stack" : NULL;

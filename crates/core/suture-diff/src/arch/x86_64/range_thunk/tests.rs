@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use iced_x86::{Code, Decoder, DecoderOptions, FlowControl, OpKind};
+use iced_x86::{Code, Decoder, DecoderOptions, FlowControl, OpKind, RflagsBits};
 
 use super::*;
 
@@ -161,6 +161,17 @@ fn pair(bytes: &[u8], [in_memory, is_immediate]: [bool; 2]) -> Option<(Vec<u8>, 
     Some((original, changed))
 }
 
+/// The bits of RFLAGS that an instruction leaves undefined. On some CPUs, they depend on the form of its address.
+fn undefined_flags(instruction: &Instruction) -> u64 {
+    let bits =
+        [RflagsBits::CF, RflagsBits::PF, RflagsBits::AF, RflagsBits::ZF, RflagsBits::SF, RflagsBits::OF];
+    let undefined = bits
+        .into_iter()
+        .zip([0, 2, 4, 6, 7, 11])
+        .filter(|(bit, _)| instruction.rflags_undefined() & bit != 0);
+    undefined.map(|(_, place)| 1 << place).sum()
+}
+
 /// The input of `compare.c`: names and pieces of code.
 #[derive(Default)]
 struct Pairs {
@@ -180,8 +191,8 @@ impl Pairs {
         let goes = u64::from(instruction.flow_control() != FlowControl::Next);
         let mut name = format!("{instruction}").into_bytes();
         name.truncate(NAME_ROOM - 1);
-        let numbers = [goes, goes * TARGET].map(u64::to_le_bytes).concat();
-        for (part, room) in [(name, NAME_ROOM), (numbers, 16), (original, ROOM), (changed, ROOM)] {
+        let numbers = [goes, goes * TARGET, undefined_flags(&instruction)].map(u64::to_le_bytes).concat();
+        for (part, room) in [(name, NAME_ROOM), (numbers, 24), (original, ROOM), (changed, ROOM)] {
             self.bytes.extend(&part);
             self.bytes.resize(self.bytes.len() + room - part.len(), 0);
         }
