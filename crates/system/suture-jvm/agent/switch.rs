@@ -60,7 +60,12 @@ pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Res
 fn turn(jvm: &Jvm, patches: &[Arc<Patch>]) -> Result<u64, String> {
     let is_host = |name: &str| patches.iter().flat_map(|patch| &patch.hosts).any(|host| host.name == name);
     // A class that can't be linked never runs, and would fail the whole switch. If it is linked later, it counts as missed.
-    let can_run = |class| jvm.is_linked(class) || jvm.verify(class).is_ok() || jvm.is_linked(class);
+    let can_run = |class| {
+        if !jvm.is_linked(class) {
+            let _ = jvm.verify(class);
+        }
+        jvm.is_linked(class)
+    };
     let hosts = || {
         jvm.loaded(&is_host)
             .map(|all| all.into_iter().filter(|(class, _)| can_run(*class)).collect::<Vec<_>>())

@@ -23,4 +23,4 @@ exits 0 by rob suture approve answer --yes --reason 'The daemon has no peers.' -
 exits 0 timeout 5m suture rollout watch "$(jq --raw-output .name <<< "$OUT")"
 answers fixed
 printf '%s\n' '[critical]' 'none = "no node that runs it is a member of a consensus group"' > suture.toml
-exits 0 suture reproduce "$(find /var/lib/suture* -name '*.bundle' -print -quit)"
+exits 0 suture reproduce --critical suture.toml "$(find /var/lib/suture* -name '*.bundle' -print -quit)"
