@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help setup check test test-all test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties differential rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes recipes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
+.PHONY: help setup check test test-all test-deep build-tests test-pause real real-clients demo etcd-demo cometbft-demo zookeeper-demo bench-groups agent-demo fleet-demo test-dashboard bench bench-fleet soak properties differential rollouts model fleet-kills package short-way try-install try-service try-deploy packages updates go-fixes jvm-fixes releases recipes kernels clippy style lint lint-scripts lint-dependencies docs fuzz fuzz-stable sim mutants clean-cache
 
 help: ## what there is
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -187,6 +187,9 @@ updates: ## tries security fixes of Rust crates in small daemons: do they go liv
 
 go-fixes: ## tries security fixes of Go modules: do they go live by `suture build --module` (an hour); ONLY="net geth"
 	@programs=$$(scripts/build suture suture-bench); $$programs/suture-bench --suture $$programs/suture go-fixes --directory $(CACHE)/go-fixes $(ONLY)
+
+releases: ## counts what `suture fix` closes in released daemons (two hours; needs root); ONLY="etcd kafka"
+	@programs=$$(scripts/build suture); benches/releases $$programs/suture $(CACHE)/releases $(ONLY)
 
 jvm-fixes: setup ## tries security fixes of jars: do they go live by `suture build --to` (a quarter of an hour); ONLY="netty tomcat"
 	@programs=$$(scripts/build suture suture-bench); $$programs/suture-bench --suture $$programs/suture jvm-fixes --directory $(CACHE)/jvm-fixes $(ONLY)

@@ -41,6 +41,7 @@ pub use link::LinkStatus;
 pub use messages::Running;
 pub use run::run;
 pub use settings::{SettingsFile, bundles_of_machine, check_settings};
+pub use update::local::LocalUpdate;
 pub use worker::run as work;
 
 use std::path::{Path, PathBuf};

@@ -28,6 +28,9 @@ pub(crate) struct Trust {
 }
 
 impl Trust {
+    /// The machine's trust root decides, or else root alone.
+    pub(crate) const OF_MACHINE: Self = Self { directory: None, unverified: true, in_fleet: false };
+
     pub(crate) fn of(settings: &Settings) -> Self {
         let in_fleet = matches!(settings.source, Source::Server(_));
         Self { directory: settings.trust.clone(), unverified: settings.unverified, in_fleet }

@@ -1,20 +1,24 @@
 //! Carries out one step of a full update. It runs in a worker, which outlives a killed agent.
 
+pub(crate) mod local;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use suture_agent::UpdateSettings;
 use suture_agent::member::{Service, UpdateJob, UpdateResult, UpdateStep};
 use suture_authorization::Patch;
 use suture_bundle::update::Side;
 use suture_host::audit::Act;
 use suture_host::audit::act::content;
 use suture_host::engine::engine;
-use suture_host::engine::update::{Installation, Installed};
+use suture_host::engine::update::{Installation, Installed, Location};
 use suture_host::trust::permission;
 use suture_host::{Failure, files, processes};
 use suture_os::process;
+use suture_patch::Installer;
 
 use crate::observe;
 use crate::permit::{Trust, permit, require_unchanged};
@@ -33,6 +37,9 @@ pub(crate) struct UpdateRequest {
     pub(crate) directory: PathBuf,
     pub(crate) trust: Trust,
     pub(crate) job: UpdateJob,
+    /// Without an agent, the worker watches the new version for this long, and takes it back if it fails.
+    #[serde(default)]
+    pub(crate) probation: Option<Duration>,
 }
 
 impl UpdateRequest {
@@ -48,11 +55,13 @@ pub(crate) fn work(request: &UpdateRequest) -> UpdateResult {
 
 /// Each step that may change the machine is an entry of its audit log. The way back needs no authorization.
 fn recorded(request: &UpdateRequest) -> Result<UpdateResult, Failure> {
-    let UpdateRequest { file, bundle, directory, trust, job } = request;
+    let UpdateRequest { file, bundle, directory, trust, job, probation } = request;
     let bytes = files::read_bundle(file)?;
     let patch = Patch::read(&bytes).map_err(|error| permission::unusable(file, &error))?;
     require_unchanged(&patch, file, bundle)?;
-    if job.step != UpdateStep::TakeBack {
+    // Root may update a machine that has no trust root.
+    let is_ungoverned = probation.is_some() && suture_host::trust::trust_dir::find(None).is_none();
+    if job.step != UpdateStep::TakeBack && !is_ungoverned {
         permit(&patch, file, trust, false, None)?;
     }
     let installation = Installation::open(&bytes, directory).map_err(Failure::unexpected)?;
@@ -66,7 +75,10 @@ fn recorded(request: &UpdateRequest) -> Result<UpdateResult, Failure> {
     })?;
     act.on(content("bundle", &bytes));
     let result = if is_back { work.take_back(patch.method.is_one_way()) } else { work.install() };
-    let result = result.unwrap_or_else(UpdateResult::Failed);
+    let result = match (result.unwrap_or_else(UpdateResult::Failed), probation) {
+        (result, Some(probation)) if !is_back => work.keep_or_take_back(result, *probation),
+        (result, _) => result,
+    };
     let outcome = match &result {
         UpdateResult::Done(_) => suture_audit_log::Outcome::done(),
         UpdateResult::Failed(_) => suture_audit_log::Outcome::failed("not-installed"),
@@ -85,15 +97,28 @@ struct Work<'a> {
 impl Work<'_> {
     fn prepare(&self) -> Result<(), String> {
         Side::BOTH.into_iter().try_for_each(|side| self.installation.stage(side))?;
-        self.services
-            .iter()
-            .try_for_each(|own| self.installation.check(&own.update.installer, own.update.timeout))
+        for service in self.services {
+            let how = &service.update;
+            if how.installer == Installer::Auto && !self.installation.has_begun() {
+                self.installation.locate(
+                    &key(service),
+                    &self.pids(service, Side::Old),
+                    how.restart.is_empty(),
+                )?;
+            }
+            self.installation.check(&how.installer, &self.location(service), how.timeout)?;
+        }
+        Ok(())
+    }
+
+    fn location(&self, service: &Service) -> Location {
+        self.installation.location(&key(service))
     }
 
     fn await_turn(&self) -> Result<(), String> {
         self.services
             .iter()
-            .try_for_each(|own| Installation::await_turn(&own.update.installer, own.update.timeout))
+            .try_for_each(|own| self.installation.await_turn(&own.update.installer, own.update.timeout))
     }
 
     fn install(&self) -> Result<UpdateResult, String> {
@@ -119,7 +144,7 @@ impl Work<'_> {
         }
         self.await_turn()?;
         for service in self.services {
-            match self.installation.installed(&service.update.installer)? {
+            match self.installation.installed(&service.update.installer, &self.location(service))? {
                 Installed::Other(what) => {
                     self.installation.end();
                     return Ok(UpdateResult::Done(vec![format!("{what}, so it was left as it is")]));
@@ -141,10 +166,15 @@ impl Work<'_> {
     fn go_to(&self, side: Side) -> Result<UpdateResult, String> {
         let (name, mut notes) = (self.installation.update().name_of(side), Vec::new());
         for service in self.services {
-            let how = &service.update;
-            if self.installation.installed(&how.installer)? != Installed::Version(side) {
+            let (how, location) = (&service.update, self.location(service));
+            let restart = if how.restart.is_empty() {
+                &UpdateSettings::restart_of(&location.units)
+            } else {
+                &how.restart
+            };
+            if self.installation.installed(&how.installer, &location)? != Installed::Version(side) {
                 self.installation
-                    .install(&how.installer, side, how.timeout)
+                    .install(&how.installer, &location, side, how.timeout)
                     .map_err(|why| format!("{name} can't be installed: {why}"))?;
                 notes.push(format!("installed {name}"));
             }
@@ -152,7 +182,7 @@ impl Work<'_> {
             let restarted = self
                 .runs(service, side)
                 .map(drop)
-                .or_else(|_| self.installation.run("restart", &how.restart, side, how.timeout));
+                .or_else(|_| self.installation.run("restart", restart, side, how.timeout));
             let title = service.units.iter().chain(&service.names).next().map_or("", String::as_str);
             if let Err(why) = restarted.and_then(|()| self.await_up(service, side)) {
                 return Ok(UpdateResult::Down(format!("{title} doesn't come up with {name}: {why}")));
@@ -168,6 +198,7 @@ impl Work<'_> {
         let mut pids = processes::all().unwrap_or_default();
         pids.retain(|pid| {
             observe::process(*pid, Vec::new(), Vec::new()).is_among(&service.names, &service.units)
+                && !crate::namespaces::is_rehearsed(*pid)
                 && engine()
                     .examine(*pid)
                     .is_ok_and(|process| process.builds().any(|build| builds.contains(&build)))
@@ -206,6 +237,10 @@ impl Work<'_> {
             std::thread::sleep(LOOK_EVERY);
         }
     }
+}
+
+fn key(service: &Service) -> String {
+    format!("{} {}", service.names.join("/"), service.units.join("/"))
 }
 
 fn checks(service: &Service, pids: &[i32]) -> Result<(), String> {

@@ -1,6 +1,7 @@
 //! Starts workers, and keeps one ready for the operation that is likely to come next.
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -120,9 +121,18 @@ fn within<T>(timeout: Duration, end: impl FnOnce() + Send, wait: impl FnOnce() -
 
 /// Starts a worker from `/proc/self/exe`, which works even if the file has been replaced.
 fn start() -> io::Result<Child> {
+    command().spawn()
+}
+
+/// Gives a request to a worker that an interruption at the terminal doesn't reach.
+pub(crate) fn detached(request: &Request) -> io::Result<Job> {
+    send(command().process_group(0).spawn()?, request).map(Job)
+}
+
+fn command() -> Command {
     let mut command = Command::new("/proc/self/exe");
     command.args(["agent", "worker"]).stdin(Stdio::piped()).stdout(Stdio::piped());
-    command.spawn()
+    command
 }
 
 fn is_systemd_service() -> bool {

@@ -9,6 +9,7 @@ mod service;
 mod snapshot;
 mod trial;
 mod unit;
+mod update;
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};

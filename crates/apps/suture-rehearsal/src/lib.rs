@@ -18,6 +18,7 @@ mod sandbox;
 mod settings;
 mod summary;
 mod transfer;
+mod update;
 
 pub use inside::{connect, serve};
 pub use messages::Check;
@@ -25,3 +26,4 @@ pub use rehearsal::rehearse;
 pub use sandbox::{Delta, INSIDE_COMMAND, Setup};
 pub use settings::{CONNECT_COMMAND, Settings};
 pub use summary::Summary;
+pub use update::Replaced;

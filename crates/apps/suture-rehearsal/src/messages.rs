@@ -20,6 +20,11 @@ pub(crate) fn patch_path(index: usize) -> PathBuf {
     format!("/run/rehearsal/patch-{index}").into()
 }
 
+/// The file in a sandbox with one version of the build that a full update replaces.
+pub(crate) fn build_path(old: &str, is_new: bool) -> PathBuf {
+    format!("/run/rehearsal/{}-{old}", if is_new { "after" } else { "before" }).into()
+}
+
 /// For each build-id that the bundle patches, the file from which the service has loaded it.
 pub(crate) type Paths = BTreeMap<String, String>;
 
@@ -47,6 +52,10 @@ pub(crate) enum Trial {
     /// The same without the patch. It repeats the number of runs in each phase of the load, so that
     /// a service with state gives the same answers.
     Control(Vec<u32>),
+    /// Before a full update of these builds: the load, the tests and the probe, and a restart.
+    Outdated(Vec<String>),
+    /// The same data under the old files at these paths, the new ones, and the old ones again.
+    Updated(Paths),
     /// One run of the load, and a snapshot.
     Save { is_patched: bool },
     /// Loads the snapshot of another copy, and expects the state that it had.

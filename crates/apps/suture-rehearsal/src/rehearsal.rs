@@ -13,6 +13,9 @@ use crate::{compare, evidence};
 /// # Errors
 /// Something fails that would fail without the patch too.
 pub fn rehearse(setup: &Setup<'_>, progress: Note<'_>) -> Result<Summary, Failure> {
+    if !setup.replaced.is_empty() {
+        return crate::update::rehearse(setup, progress);
+    }
     progress("probing a copy without the patch");
     let Observed { deltas, paths, mut checks, probe_holds, .. } = unpatched(setup, Trial::Exposed)?;
     let protected = if setup.settings.has_probe() {

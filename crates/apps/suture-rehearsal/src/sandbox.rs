@@ -16,7 +16,7 @@ use std::sync::mpsc;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use suture_host::Failure;
 
-use crate::messages::{Answer, Broken, DIRECTORY, Job, Observed, SNAPSHOT, Trial, patch_path};
+use crate::messages::{Answer, Broken, DIRECTORY, Job, Observed, SNAPSHOT, Trial, build_path, patch_path};
 use crate::settings::SUTURE;
 use crate::settings::Settings;
 use crate::transfer::Sender;
@@ -60,6 +60,8 @@ pub struct Setup<'a> {
     pub bundle: &'a [u8],
     /// Its deltas.
     pub deltas: &'a [Delta<'a>],
+    /// The builds that it replaces, if it is a full update.
+    pub replaced: &'a [crate::Replaced<'a>],
     /// The vulnerabilities that it closes.
     pub closes: &'a BTreeSet<String>,
     /// The contents of the patches that every copy gets first, oldest first.
@@ -163,8 +165,22 @@ impl Setup<'_> {
         for path in &self.settings.copy {
             sender.tree(&self.directory.join(path), &Path::new(DIRECTORY).join(path))?;
         }
-        for (index, patch) in self.bases.iter().map(Vec::as_slice).chain([self.bundle]).enumerate() {
+        for (index, patch) in self
+            .bases
+            .iter()
+            .map(Vec::as_slice)
+            .chain(self.replaced.is_empty().then_some(self.bundle))
+            .enumerate()
+        {
             sender.bytes(patch, &patch_path(index))?;
+        }
+        for build in self
+            .replaced
+            .iter()
+            .filter(|build| matches!(&trial, Trial::Updated(paths) if paths.contains_key(build.id)))
+        {
+            sender.bytes(build.old, &build_path(build.id, false))?;
+            sender.bytes(build.new, &build_path(build.id, true))?;
         }
         for (path, content) in self.substitutes(&trial).filter(|(path, _)| !self.is_read_only(path)) {
             sender.bytes(content, path)?;
@@ -175,12 +191,16 @@ impl Setup<'_> {
 
     /// The files that a copy gets in place of the old builds.
     fn substitutes<'t>(&'t self, trial: &'t Trial) -> impl Iterator<Item = (&'t Path, &'t [u8])> {
-        self.deltas.iter().filter_map(move |delta| {
-            let Trial::Fixed { paths, .. } = trial else { return None };
-            // A sandbox has reported the path.
-            let path = Path::new(paths.get(delta.build)?);
-            path.components().all(|part| part != Component::ParentDir).then_some(path).zip(delta.fixed)
-        })
+        let fixed = self.deltas.iter().filter_map(|delta| Some((delta.build, delta.fixed?)));
+        // The trial of a full update overwrites its own copies of the old builds.
+        fixed.chain(self.replaced.iter().map(|build| (build.id, build.old))).filter_map(
+            move |(build, content)| {
+                let (Trial::Fixed { paths, .. } | Trial::Updated(paths)) = trial else { return None };
+                // A sandbox has reported the path.
+                let path = Path::new(paths.get(build)?);
+                path.components().all(|part| part != Component::ParentDir).then_some((path, content))
+            },
+        )
     }
 
     fn is_read_only(&self, path: &Path) -> bool {
@@ -211,7 +231,15 @@ impl Setup<'_> {
         self.mounts(&mut bwrap);
         for (file, path) in &files {
             fcntl(file, FcntlArg::F_SETFD(FdFlag::empty()))?;
-            bwrap.args(["--perms", "0555", "--ro-bind-data", &file.as_raw_fd().to_string()]).arg(path);
+            let is_writable = matches!(trial, Trial::Updated(_)) && *path != Path::new(SUTURE);
+            bwrap
+                .args([
+                    "--perms",
+                    "0555",
+                    if is_writable { "--bind-data" } else { "--ro-bind-data" },
+                    &file.as_raw_fd().to_string(),
+                ])
+                .arg(path);
         }
         bwrap.args(["--chdir", DIRECTORY, SUTURE, INSIDE_COMMAND]);
         bwrap.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()

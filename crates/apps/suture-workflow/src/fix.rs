@@ -1,7 +1,9 @@
 //! `suture fix`: closes the vulnerabilities of one machine that has no trust root.
 
+mod installed;
 mod keeper;
 mod proofs;
+mod restart;
 mod selection;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,9 +22,11 @@ use suture_proposal::update::{Fate, Fates, Update, merge};
 use suture_proposal::{Authorship, marks};
 use suture_trust::Probed;
 
+pub use self::installed::undo as undo_restarts;
 use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
 use self::proofs::Proofs;
+pub use self::restart::{Restart, RestartState};
 use self::selection::{Scope, await_start, names, unknown};
 use crate::Voice;
 use crate::machine::{daemons, require_root};
@@ -30,6 +34,7 @@ use crate::patches::make::{Maker, obstacle};
 use crate::patches::{Supply, rehearse};
 use crate::scan::report::{Report, Row};
 use crate::scan::{Data, Scanned, Scanner, introduced};
+use suture_proposal::advisories::Advisories;
 
 /// An id that begins so is taken for one, even if no advisory has it.
 const ID_PREFIXES: [&str; 6] = ["CVE-", "GHSA-", "GO-2", "RUSTSEC-", "DSA-", "DLA-"];
@@ -57,6 +62,16 @@ pub struct Survey {
     /// If one component was named, the others of its processes that have an open vulnerability.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub left_out: BTreeSet<String>,
+    /// The full updates for what is open, or was open before their restart.
+    pub restarts: Vec<Restart>,
+    /// All updates of the last scan, also those outside the scope.
+    #[serde(skip)]
+    offered: Vec<Update>,
+    /// The builds and ids that live patches close, also outside the scope.
+    #[serde(skip)]
+    patched: BTreeSet<(String, String)>,
+    #[serde(skip)]
+    advisories: Advisories,
     #[serde(skip)]
     running: Vec<Running>,
     #[serde(skip)]
@@ -152,7 +167,9 @@ fn judge<'a>(
 impl Survey {
     /// Whether a vulnerability is open. One that the distribution defers counts if the user has named it.
     pub fn is_open(&self) -> bool {
+        // A daemon that a restart has left down has no verdicts.
         self.report.is_open()
+            || self.restarts.iter().any(|restart| matches!(restart.state, RestartState::Failed(_)))
             || matches!(self.scope, Scope::Vulnerability(_))
                 && self.report.verdicts.iter().any(|row| row.verdict == ScanVerdict::Deferred)
     }
@@ -163,6 +180,13 @@ impl Survey {
         let chosen = self.running.iter_mut().filter(|running| self.scope.includes(&running.service));
         let (mut report, Scanned { mut updates, advisories, .. }) =
             judge(chosen, &fixes, |services| self.scanner.scan(services, supply, data, voice));
+        self.offered.clone_from(&updates);
+        self.patched = report
+            .verdicts
+            .iter()
+            .filter(|row| row.verdict == ScanVerdict::Patched)
+            .map(|row| (row.build.clone(), row.id.clone()))
+            .collect();
         match &self.scope {
             Scope::Processes(_) | Scope::Daemon(_) => {}
             Scope::Component(word, _) => {
@@ -193,7 +217,7 @@ impl Survey {
                 });
             }
         }
-        self.report = report;
+        (self.report, self.advisories) = (report, advisories);
         Ok(updates)
     }
 }
@@ -204,8 +228,19 @@ impl Request<'_> {
         require_root("fix")?;
         await_start(self.target)?;
         let (scope, running) = Scope::of(self.target)?;
-        let (updates, report, left_out, scanner) = Default::default();
-        let mut survey = Survey { updates, report, left_out, running, scope, scanner };
+        let (updates, report, left_out, restarts, offered, patched, advisories, scanner) = Default::default();
+        let mut survey = Survey {
+            updates,
+            report,
+            left_out,
+            restarts,
+            offered,
+            patched,
+            advisories,
+            running,
+            scope,
+            scanner,
+        };
         let keeper = Keeper::read()?;
         for update in survey.look(self.supply, Data::Refreshed, voice)? {
             let mut finding = self.finding(update, &survey.running, &keeper);
@@ -222,6 +257,7 @@ impl Request<'_> {
             }
             survey.updates.push(finding);
         }
+        survey.restarts = self.offers(&survey);
         Ok(survey)
     }
 
@@ -347,6 +383,7 @@ impl Request<'_> {
         for finding in &mut survey.updates {
             finding.follow(&survey.report, Some(&unprotected));
         }
+        survey.restarts = self.offers(survey);
         Ok(())
     }
 }

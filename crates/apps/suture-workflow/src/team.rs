@@ -9,6 +9,7 @@ mod login;
 mod member;
 pub mod people;
 pub mod propose;
+mod restarts;
 
 pub use login::Login;
 pub use member::Member;

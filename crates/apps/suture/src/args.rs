@@ -227,10 +227,13 @@ pub(crate) struct ComparisonArgs {
     #[arg(long = "class", value_name = "NAME")]
     pub(crate) classes: Vec<String>,
 
-    /// Say what a new field of a class begins with in live objects
+    /// Say what a new field begins with in live objects
     ///
     /// VALUE is null, true, false, a number, a "text", a static field, or a method of the new jar that
     /// computes it from the object. Can be repeated.
+    ///
+    /// For Go, which needs `suture build`, it is `zero` or an expression in which `o` is the object.
+    /// PACKAGE.VARIABLE=first-use lets a new variable get its initial value when it is first used.
     #[arg(long = "value", value_name = "CLASS.FIELD=VALUE", value_parser = field_value)]
     pub(crate) values: Vec<(String, String)>,
 }
@@ -238,7 +241,11 @@ pub(crate) struct ComparisonArgs {
 impl ComparisonArgs {
     pub(crate) fn settings(&self) -> Settings {
         let Self { data, types, ignore_symbol, classes, values, on: bases, critical } = self.clone();
-        Settings { choices: Choices { data, types, ignore_symbol, classes, values }, bases, critical }
+        Settings {
+            choices: Choices { data, types, ignore_symbol, classes, values, rewrite: None },
+            bases,
+            critical,
+        }
     }
 }
 

@@ -1,20 +1,21 @@
-//! The file of a full update: both versions of a program or of its packages, and the builds in them.
+//! The file of a full update: both versions of a program, its packages or its jars, and the builds in them.
 //!
 //! It has a line that names the format, a line of JSON, and then each old and new file as it is.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use suture_text::page::clean;
+use suture_text::page::{clean, listed};
 use thiserror::Error;
 
 use crate::Digest;
 
 const FIRST_LINE: &[u8] = b"suture-update\n";
-/// Version of the format.
-pub const SCHEMA: u32 = 1;
+/// The newest version of the format.
+const SCHEMA: u32 = 2;
 const DESCRIPTION_BYTES_MAX: usize = 1 << 20;
-const FILES_MAX: usize = 64;
+const PACKAGES_MAX: usize = 64;
+const JARS_MAX: usize = 512;
 const NAME_BYTES_MAX: usize = 200;
 
 /// The old and the new content of one file.
@@ -44,6 +45,15 @@ pub enum Packaging {
     File,
     /// Debian packages.
     Deb,
+    /// Jars of one class path.
+    Jars,
+}
+
+impl Packaging {
+    /// The first version of the format that has it. Older nodes can then read all that they can install.
+    pub fn schema(self) -> u32 {
+        if self == Self::Jars { 2 } else { 1 }
+    }
 }
 
 /// A program or a package, in both versions.
@@ -98,7 +108,7 @@ pub enum Side {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum UpdateError {
     /// A later release has made it.
-    #[error("the update has format {0}, and this suture reads format {SCHEMA}")]
+    #[error("the update has format {0}, and this suture reads formats up to {SCHEMA}")]
     UnknownSchema(u64),
     /// Its second line is wrong.
     #[error("its description is invalid: {}", clean(.0))]
@@ -213,8 +223,11 @@ impl Update {
 
     /// The files of one version, for people.
     pub fn name_of(&self, side: Side) -> String {
-        let names = self.files.iter().map(|file| format!("{} {}", file.name, file.release(side).version));
-        names.collect::<Vec<_>>().join(", ")
+        let names = self.files.iter().map(|file| match self.packaging {
+            Packaging::Jars => file.name.replace(&file.old.version, &file.release(side).version),
+            _ => format!("{} {}", file.name, file.release(side).version),
+        });
+        listed(&names.collect::<Vec<_>>(), 4)
     }
 
     fn line(&self) -> Vec<u8> {
@@ -228,7 +241,7 @@ impl Update {
             schema: u64,
         }
         let Version { schema } = serde_json::from_slice(line).map_err(invalid)?;
-        if schema != u64::from(SCHEMA) {
+        if !(1..=u64::from(SCHEMA)).contains(&schema) {
             return Err(UpdateError::UnknownSchema(schema));
         }
         let update: Self = serde_json::from_slice(line).map_err(invalid)?;
@@ -251,9 +264,26 @@ impl Update {
         let names: BTreeSet<_> = self.files.iter().map(|file| &file.name).collect();
         let mut versions = self.files.iter().flat_map(|file| [&file.old.version, &file.new.version]);
         let [old, new] = Side::BOTH.map(|side| self.builds_of(side).collect::<BTreeSet<_>>());
-        let most = if self.packaging == Packaging::File { 1 } else { FILES_MAX };
+        let most = match self.packaging {
+            Packaging::File => 1,
+            Packaging::Deb => PACKAGES_MAX,
+            Packaging::Jars => JARS_MAX,
+        };
         let rules = [
-            ((1..=most).contains(&self.files.len()), "it needs one program, or 1 to 64 packages"),
+            (
+                (1..=most).contains(&self.files.len()),
+                "it needs one program, 1 to 64 packages, or 1 to 512 jars",
+            ),
+            (self.schema == self.packaging.schema(), "its schema is not that of its packaging"),
+            (
+                self.packaging != Packaging::Jars
+                    || self
+                        .files
+                        .iter()
+                        .map(|file| &file.name)
+                        .eq(self.builds.iter().map(|build| &build.name)),
+                "each jar needs one build, in the same order",
+            ),
             (names.len() == self.files.len(), "two files have the same name"),
             (
                 names.iter().all(|name| is_word(name, b"._+-")),

@@ -20,6 +20,8 @@ pub enum DataAction {
 /// The patch author's options.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
+    /// What the builder has done to the source of a Go fix, for the report.
+    pub notes: Vec<String>,
     /// Decisions on writable objects, by symbol or demangled name.
     pub data: BTreeMap<String, DataAction>,
     /// Objects and functions whose differences mean nothing, such as build times.

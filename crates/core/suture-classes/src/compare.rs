@@ -14,7 +14,7 @@ use suture_delta::report::Verdict;
 use suture_text::page::listed;
 
 use crate::findings::{Findings, RESTART};
-use crate::jar::{Jar, JarError, is_class};
+use crate::jar::{Jar, JarError, is_class, on_class_path};
 use crate::lower::Plan;
 use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
@@ -71,7 +71,14 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     let suffix = format!("{}{}", names::SUFFIX_START, hex::encode(&Sha256::digest(identity)[..4]));
     let unwritable = |error: suture_classfile::Error| (1, JarError::Archive(error.to_string()));
     let new = renaming(&old, &new, &suffix, &mut findings).apply(&new).map_err(unwritable)?;
-    let versions = Versions::new(old, new, input.library);
+    let nested = nested(&old_jar);
+    let library = |name: &str| {
+        nested
+            .iter()
+            .find_map(|jar| jar.read(&format!("{name}.class")).ok())
+            .or_else(|| (input.library)(name))
+    };
+    let versions = Versions::new(old, new, &library);
     let releases = [&old_jar, &new_jar].map(|jar| jar.maven_record()?.remove("version"));
     shapes::check(&versions, releases[0].as_deref().zip(releases[1].as_deref()), &mut findings);
     let plan = Plan {
@@ -122,6 +129,13 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     let delta =
         emit::delta(&versions, lowered, conditions, builds, report.clone(), options).map_err(unwritable)?;
     Ok(Comparison { report, delta: Some(delta) })
+}
+
+/// The libraries of an application's own classes.
+fn nested(jar: &Jar<&[u8]>) -> Vec<Jar<Vec<u8>>> {
+    let names =
+        jar.names().filter(|name| name.starts_with("BOOT-INF/lib/") || name.starts_with("WEB-INF/lib/"));
+    names.filter_map(|name| Jar::open(jar.read(name).ok()?, jar.summary(name)?.0).ok()).collect()
 }
 
 /// The new classes, or with `--class` those of the fix among the old ones.
@@ -201,7 +215,11 @@ fn classes(jar: &Jar<&[u8]>) -> Result<Classes, JarError> {
     let read = |path: &str| {
         let damaged = |why: String| JarError::Entry { name: path.to_owned(), why };
         let class = Class::read(&jar.read(path)?).map_err(|error| damaged(error.to_string()))?;
-        if shown(&class.name) + ".class" == path {
+        if on_class_path(path) != path
+            && jar.summary(on_class_path(path)).is_some_and(|other| Some(other) != jar.summary(path))
+        {
+            Err(damaged("the jar has a second class of that name".to_owned()))
+        } else if shown(&class.name) + ".class" == on_class_path(path) {
             Ok((class.name.clone(), Rc::new(class)))
         } else {
             Err(damaged("it has a class of another name".to_owned()))

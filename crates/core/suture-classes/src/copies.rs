@@ -30,7 +30,7 @@ pub fn find<R: ReaderAt>(jar: &Jar<R>, prints: &Prints) -> Vec<String> {
     for (host, wanted) in prints {
         let end = format!("/{}.class", host.rsplit('/').next().unwrap_or_default());
         for path in jar.names().filter(|path| path.ends_with(&end)) {
-            let name = path.trim_end_matches(".class");
+            let name = crate::jar::on_class_path(path).trim_end_matches(".class");
             let shared = name.rsplit('/').zip(host.rsplit('/')).take_while(|(one, other)| one == other);
             let start = &name[..name.len().saturating_sub(shared.map(|(own, _)| own.len() + 1).sum())];
             let Some(class) = jar.read(path).ok().and_then(|bytes| Class::read(&bytes).ok()) else {

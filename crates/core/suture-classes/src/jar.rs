@@ -175,9 +175,18 @@ impl<R: ReaderAt> Jar<R> {
 
 /// Whether a path is that of a class which a loader takes from the jar.
 pub(crate) fn is_class(path: &str) -> bool {
+    let path = on_class_path(path);
     let is_in_place =
         !["META-INF/", "BOOT-INF/", "WEB-INF/"].iter().any(|directory| path.starts_with(directory));
     path.strip_suffix(".class").is_some_and(|name| !name.ends_with("-info")) && is_in_place
+}
+
+/// A path without the directory in which Spring Boot or a web archive has its own classes.
+pub(crate) fn on_class_path(path: &str) -> &str {
+    ["BOOT-INF/classes/", "WEB-INF/classes/"]
+        .iter()
+        .find_map(|directory| path.strip_prefix(directory))
+        .unwrap_or(path)
 }
 
 pub(crate) fn is_signature(path: &str) -> bool {

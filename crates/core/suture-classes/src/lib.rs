@@ -16,6 +16,7 @@
 
 pub mod added;
 mod calls;
+pub mod class_path;
 mod compare;
 pub mod copies;
 mod coroutines;

@@ -5,6 +5,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::access::SYNTHETIC;
 use crate::bytes::{Error, Reader, TOO_LARGE, Writer as _};
 use crate::class::Class;
 use crate::code::{Code, Frame, Instruction};
@@ -59,6 +60,42 @@ impl Loaded {
         };
         new.methods.iter().map(|own| of_method(&own.name, &own.descriptor)).max().unwrap_or(Likeness::Same)
     }
+}
+
+impl Class {
+    /// Puts a fix into this class, which another agent has made of `old`.
+    ///
+    /// `None` if the agent has touched a method of the fix, or if the class may be another version instead.
+    pub fn with_fix(mut self, old: &Self, new: &Self) -> Option<Vec<u8>> {
+        let fields = self.fields.iter().map(|own| (own.access, &own.name, &own.descriptor));
+        let members = fields.chain(self.methods.iter().map(|own| (own.access, &own.name, &own.descriptor)));
+        let (kept, added): (Vec<_>, Vec<_>) =
+            members.partition(|(_, name, descriptor)| old.access_of(name, descriptor).is_some());
+        let is_extension = self.parent == old.parent
+            && self.interfaces.starts_with(&old.interfaces)
+            && kept.len() == old.fields.len() + old.methods.len()
+            && added.iter().all(|(access, name, _)| access & SYNTHETIC != 0 && !name.starts_with("lambda$"));
+        for (own, entry) in self.methods.iter().zip(&mut self.file.methods) {
+            let [before, after] =
+                [old, new].map(|class| class.method(&own.name, &own.descriptor)?.code.as_ref());
+            let Some(before) = before else { continue };
+            let code = own.code.as_ref()?;
+            if after != Some(before) {
+                entry.set_code(&mut self.file.pool, after.filter(|_| code == before)?).ok()?;
+            } else if code != before && !is_wrapped(code, before) {
+                return None;
+            }
+        }
+        self.file.version = self.file.version.max(new.file.version);
+        is_extension.then(|| self.file.write().ok())?
+    }
+}
+
+/// An agent keeps all steps and all line numbers. Added source has lines of its own.
+fn is_wrapped(own: &Code, old: &Code) -> bool {
+    !old.lines.is_empty()
+        && own.lines.values().all(|line| old.lines.values().any(|known| known == line))
+        && contains(&steps(&own.instructions), &steps(&old.instructions))
 }
 
 /// The instructions of a method as a JVM would give them out.

@@ -1,7 +1,8 @@
 //! The identity of a build, from its note segments. A file and a process give the same.
 
 use object::read::elf::{ElfFile64, ProgramHeader as _};
-use object::{LittleEndian, elf};
+use object::{LittleEndian, Object as _, ObjectSection as _, elf};
+use sha2::{Digest as _, Sha256};
 
 /// Longest build-id; they have 8, 16 or 20 bytes.
 const BUILD_ID_LEN_MAX: usize = 64;
@@ -26,7 +27,7 @@ pub fn build_id(segments: &[(impl AsRef<[u8]>, u64)]) -> Option<String> {
 /// A linked file of any language, whether or not it can be patched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
-    /// As [`build_id`] gives it.
+    /// As [`build_id`] gives it, or else [`content_id`].
     pub build_id: Option<String>,
     /// Whether it has no entry point or loader of its own.
     pub is_library: bool,
@@ -44,7 +45,22 @@ pub fn identity(file: &[u8]) -> Option<Identity> {
         elf::ET_DYN => header.e_entry.get(LittleEndian) == 0 || of_kind(elf::PT_INTERP).next().is_none(),
         _ => return None,
     };
-    Some(Identity { build_id: build_id(&notes.collect::<Vec<_>>()), is_library })
+    Some(Identity { build_id: build_id(&notes.collect::<Vec<_>>()).or_else(|| content_id(file)), is_library })
+}
+
+/// The id of a Go program that was linked with `-buildid=`: a digest of all that is loaded from its file.
+pub fn content_id(file: &[u8]) -> Option<String> {
+    let parsed = ElfFile64::<LittleEndian>::parse(file).ok()?;
+    parsed.section_by_name(".go.buildinfo")?;
+    let (mut digest, mut left) = (Sha256::new(), file.len());
+    for section in parsed.sections().filter(|section| section.address() != 0) {
+        let data = section.data().ok()?;
+        // Sections that overlap could take any time.
+        left = left.checked_sub(data.len())?;
+        digest.update([section.address(), section.size()].map(u64::to_le_bytes).as_flattened());
+        digest.update(data);
+    }
+    Some(hex::encode(&digest.finalize()[..GO_CONTENT_ID_LEN]))
 }
 
 /// Walks `Elf64_Nhdr` records: three words (name length, content length, kind), the name and the

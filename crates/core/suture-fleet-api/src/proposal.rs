@@ -33,6 +33,9 @@ pub struct Proposal {
     /// For a build to which only some of the vulnerabilities applied, a bit set of the others, in the order of all ids.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub skipped: BTreeMap<String, Vec<u32>>,
+    /// Present if it is a full update: the proposals of the live patches that come first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<Vec<String>>,
 }
 
 /// All that an earlier release reports of a scan. Each update that it has found has a proposal.
@@ -114,6 +117,10 @@ impl Proposal {
         let name = &self.name;
         match &self.progress {
             Readiness::Building => format!("the patch {name} is being built"),
+            Readiness::Ready(_) if self.follows.is_some() => {
+                format!("the restart waits for a reviewer: `suture approve {name}`")
+            }
+            Readiness::Failed(why) if self.follows.is_some() => format!("{name} can't be made: {why}"),
             Readiness::Ready(_) => format!("the patch waits for a reviewer: `suture approve {name}`"),
             Readiness::Failed(why) => format!("{name} has no live patch: {why}"),
             Readiness::NotNeeded => format!("{name} changes no code that runs"),

@@ -125,6 +125,7 @@ fn delta(
         emitted = emit(&changes);
     }
     describe(&changes, emitted.as_ref().ok().map(|own| &own.carried[..]), options, report);
+    report.notes.extend_from_slice(&options.notes);
     emitted.map(|own| own.delta)
 }
 

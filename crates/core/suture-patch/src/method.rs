@@ -58,6 +58,8 @@ pub enum Installer {
     Apt,
     /// By replacing the file at this path.
     File(PathBuf),
+    /// With the package manager, or by replacing the files where the service has loaded them.
+    Auto,
     /// With this command.
     Command(Vec<String>),
 }

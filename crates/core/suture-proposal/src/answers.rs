@@ -58,6 +58,16 @@ fn worst_case(unrecognised: &[String]) -> String {
     )
 }
 
+/// Replaces the answers that hold only for a live patch.
+pub(crate) fn for_restart(answers: &mut Answers, update: &Update, authorship: Authorship<'_>) {
+    answers.case.id.clone_from(&update.subject);
+    answers.change.rationale = format!("{DERIVED}no live patch closes all of these vulnerabilities");
+    answers.rollback.verify = format!("{DERIVED}the service has restarted with its old files");
+    if authorship.plan.is_none() {
+        answers.rollback.steps = vec![format!("{DERIVED}suture fix --undo --restart")];
+    }
+}
+
 pub(crate) fn derive(update: &Update, authorship: Authorship<'_>) -> Answers {
     let derived = |text: &str| format!("{DERIVED}{text}");
     let assumed = |text: &str| format!("{ASSUMED}{text}");

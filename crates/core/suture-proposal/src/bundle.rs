@@ -89,10 +89,10 @@ impl Made {
         let mut fates = Fates::new();
         self.deltas.iter().for_each(|delta| crate::update::merge(&mut fates, delta.fates.clone()));
         fates.retain(|id, fate| *fate != Fate::NotInProgram && id.parse::<VulnerabilityId>().is_ok());
-        [true, false].map(|is_live| {
+        [true, false].map(|is_closed| {
             fates
                 .iter()
-                .filter(|(_, fate)| (**fate == Fate::Live) == is_live)
+                .filter(|(_, fate)| matches!(fate, Fate::Live | Fate::Restart) == is_closed)
                 .map(|(id, _)| id.clone())
                 .collect()
         })
@@ -106,6 +106,9 @@ impl Made {
         authorship: Authorship<'_>,
     ) -> Result<Vec<u8>, String> {
         let ([closes, leaves_open], mut answers) = (self.closed_and_open(), derive(update, authorship));
+        if self.deltas.iter().any(|delta| delta.facts.is_update()) {
+            crate::answers::for_restart(&mut answers, update, authorship);
+        }
         let stated = |Delta { facts, origin, .. }: &Delta| {
             let platform = if origin.source_revision.is_empty() {
                 format!("{} as published", facts.program)
@@ -172,6 +175,11 @@ impl Opened {
         let [plan, diff] = [PLAN, DIFF]
             .map(|name| String::from_utf8_lossy(bundle.content(name).unwrap_or_default()).into_owned());
         Ok(Self { record, dossier, facts, plan, diff })
+    }
+
+    /// Whether it is a full update.
+    pub fn is_update(&self) -> bool {
+        self.facts.iter().any(Facts::is_update)
     }
 
     /// How it differs from what a second build has made.

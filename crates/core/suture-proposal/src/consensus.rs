@@ -99,7 +99,7 @@ pub fn libraries(service: &Service) -> impl Iterator<Item = &str> {
     })
 }
 
-fn is_library(Component { ecosystem, name, .. }: &Component, file: &LoadedFile) -> bool {
+pub(crate) fn is_library(Component { ecosystem, name, .. }: &Component, file: &LoadedFile) -> bool {
     let links = |packages: &str| {
         let mut paths = packages.split(' ').map(|package| format!("{name}/{package}"));
         file.linked.as_ref().is_some_and(|linked| paths.any(|path| linked.has_package(&path)))

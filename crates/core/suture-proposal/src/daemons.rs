@@ -175,6 +175,13 @@ pub fn rule(bundle: &str, daemons: &[Daemon]) -> Table {
     rule
 }
 
+/// The key of a `[[patch]]` that lets its service take full updates. Without a shell command, systemd restarts it.
+pub fn update_key(restart: Option<&str>) -> (String, Value) {
+    let mut update = table([("preset", "auto")]);
+    update.extend(restart.map(|command| ("restart".to_owned(), vec!["sh", "-c", command].into())));
+    ("update".to_owned(), update.into())
+}
+
 /// Tables as `[[KEY]]`, after an empty line.
 pub fn written(key: &str, tables: &[Table]) -> String {
     if tables.is_empty() {

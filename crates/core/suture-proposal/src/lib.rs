@@ -17,6 +17,7 @@ pub mod invitation;
 pub mod marks;
 pub mod plan;
 pub mod rehearsal;
+pub mod restart;
 pub mod review;
 pub mod team;
 pub mod update;

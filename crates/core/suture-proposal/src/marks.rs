@@ -12,6 +12,11 @@ const SHIPPED: [(&str, &str, &str); 3] = [
     ("github.com/cometbft/cometbft", "v", include_str!("../../../../marks/cometbft.toml")),
 ];
 
+/// Why nothing of a program is critical, if its marks say so.
+pub fn none_critical(marks: Option<&str>) -> Option<String> {
+    Some(marks?.parse::<toml::Table>().ok()?.get("critical")?.get("none")?.as_str()?.to_owned())
+}
+
 /// The text of `suture.toml`. Without one, a delta counts as `replicated` until a reviewer says why it isn't.
 pub fn of(update: &Update, in_group: bool) -> Option<&'static str> {
     if !in_group {

@@ -182,6 +182,12 @@ impl Plan {
         &self.text
     }
 
+    /// Whether it says when a service may restart.
+    pub fn has_update_window(&self) -> bool {
+        let settings = &self.file.settings;
+        settings.get("update").and_then(|update| update.get("window")).or(settings.get("window")).is_some()
+    }
+
     pub(crate) fn gates(&self) -> &[Gate] {
         &self.file.gate
     }

@@ -44,10 +44,13 @@ pub fn of_package(update: &Update, service: &Service) -> Option<String> {
     Some(file([("packages", packages.into()), start.unwrap_or(("unit", unit.name.as_str().into()))]))
 }
 
-/// For a jar of an unknown program. Beside the file lie [`LOADER`], and `lib` with the jar and those that it needs.
-pub fn of_jar(name: &str) -> Option<String> {
-    let start = format!("exec java -Xmx256m -cp 'lib/*' {} lib/{name}", LOADER.0);
-    is_plain(name).then(|| file([("copy", vec!["lib", LOADER.0].into()), ("start", start.into())]))
+/// For jars of an unknown program. Beside the file lie [`LOADER`], and `lib` with these jars and those that they need.
+pub fn of_jars(names: &[&str]) -> Option<String> {
+    let start = format!("exec java -Xmx256m -cp 'lib/*' {} lib/{}", LOADER.0, names.join(" lib/"));
+    names
+        .iter()
+        .all(|name| is_plain(name))
+        .then(|| file([("copy", vec!["lib", LOADER.0].into()), ("start", start.into())]))
 }
 
 /// For a program that serves without any argument. It lies beside the file, as `program`.

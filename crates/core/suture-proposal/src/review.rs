@@ -70,6 +70,7 @@ fn holes(
         let severity = if hole.severity.is_empty() { String::new() } else { format!(" ({})", hole.severity) };
         match fate {
             Fate::Live => format!("{id} goes live{severity}: {}; {}", hole.title, evidence(id)),
+            Fate::Restart => format!("{id} is closed BY A RESTART{severity}: {}", hole.title),
             Fate::Open(why) => format!("{id} STAYS OPEN{severity}: {why}"),
             Fate::NotInProgram => format!("{id} is not in the code that runs"),
         }
@@ -129,10 +130,16 @@ fn touched(delta: &Stated) -> Vec<String> {
         .collect()
 }
 
-/// New functions, and the notes of the comparison.
+/// New functions, the files of a full update, and the notes of the comparison.
 fn added(facts: &Facts) -> impl Iterator<Item = String> {
     let functions = facts.new.iter().map(|own| format!("{} adds {}", facts.program, own.name));
-    functions.chain(facts.notes.iter().cloned())
+    let files = facts.files.iter().map(|file| {
+        format!(
+            "replaces {} by version {}, with the SHA-256 {}",
+            file.name, file.new.version, file.new.sha256
+        )
+    });
+    functions.chain(files).chain(facts.notes.iter().cloned())
 }
 
 /// The statements about a bundle by people in `root`, with their names.

@@ -62,6 +62,8 @@ pub enum Fate {
     NotInProgram,
     /// The patch closes it.
     Live,
+    /// A full update closes it.
+    Restart,
     /// It stays open, for this reason.
     Open(String),
 }

@@ -48,7 +48,7 @@ pub(crate) fn take(
     }
 }
 
-fn read(scratch: &Scratch, artifact: &Path) -> std::io::Result<Vec<u8>> {
+pub(crate) fn read(scratch: &Scratch, artifact: &Path) -> std::io::Result<Vec<u8>> {
     let work = scratch.work();
     if scratch.sandbox().is_some() {
         files::read(&work, artifact)

@@ -6,7 +6,9 @@ pub(crate) mod flags;
 pub(crate) mod modules;
 mod port;
 pub(crate) mod recipe;
+pub(crate) mod release;
 mod requirements;
+pub(crate) mod rewrite;
 pub(crate) mod versions;
 
 use std::fs;
@@ -27,6 +29,21 @@ const ARCHIVE_BYTES_MAX: usize = 8 << 30;
 const TOOL: &str = r#"case ${1##*/}:$2 in
   link:-V=*) exec "$@" ;;
   link:*) ;;
+  compile:*)
+    # Shadow fields need generics, which change no meaning in a module for an older Go.
+    old= last=
+    for argument; do
+      case $argument in -lang=go1.?|-lang=go1.1[0-7]) old=$argument ;; esac
+      last=$argument
+    done
+    if [ -n "$old" ] && grep -qsE '(shadow\.|type |suture)Field\[' "${last%/*}"/*.go; then
+      for argument; do
+        shift
+        [ "$argument" != "$old" ] || argument=-lang=go1.18
+        set -- "$@" "$argument"
+      done
+    fi
+    exec "$@" ;;
   *) exec "$@" ;;
 esac
 # Go 1.23 has no weak pointers yet, and would refuse the two functions that shadow fields take from its runtime.

@@ -55,6 +55,14 @@ impl Order<'_> {
             .filter(|command| command != self.run)
     }
 
+    /// The path at which the running Go program was built, if its files name that.
+    pub(crate) fn recorded_directory(&self) -> Option<PathBuf> {
+        self.recipe()
+            .filter(|_| self.has_derived_command())?
+            .directory(self.source)
+            .filter(|path| sandbox::is_free(path))
+    }
+
     fn recipe(&self) -> Option<Recipe<'_>> {
         Recipe::of(self.running?).ok()
     }

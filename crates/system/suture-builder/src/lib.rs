@@ -53,6 +53,7 @@ pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};
 pub use go::fixes::GoFixes;
 pub use go::recipe::Recipe;
+pub use go::rewrite::{Decisions, Rewritten};
 pub use go::versions::ModuleChange;
 pub use module_fix::ModuleFix;
 pub use package::{
@@ -149,8 +150,7 @@ impl std::fmt::Display for Stage {
 /// what the comparison needs. The source tree is never changed. A termination signal stops the
 /// builds and is returned as an error.
 pub fn build(order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
-    let fix = std::fs::read(order.patch).map_err(|error| BuildError::input("patch", order.patch, error))?;
-    Builds::start(order, &fix, on_stage)?.with(&fix, on_stage)
+    Builds::both(order, on_stage).map(|(_, pair)| pair)
 }
 
 /// A copy of a source tree that has been built without a fix, and can be built with one after another.
@@ -161,13 +161,21 @@ pub struct Builds {
     artifact: PathBuf,
     old: Vec<u8>,
     provenance: Provenance,
-    /// The fix that the copy has now.
-    applied: Option<Vec<u8>>,
+    /// The fix that the copy has now, and after it any rewrite.
+    applied: Vec<Vec<u8>>,
     modules: Copies,
     isolated: Option<Isolated>,
 }
 
 impl Builds {
+    /// As [`build`], and keeps the copy.
+    pub fn both(order: Order<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<(Self, Pair), BuildError> {
+        let fix =
+            std::fs::read(order.patch).map_err(|error| BuildError::input("patch", order.patch, error))?;
+        let mut builds = Self::start(order, &fix, on_stage)?;
+        builds.with(&fix, on_stage).map(|pair| (builds, pair))
+    }
+
     /// Builds without a fix. One that doesn't apply, as `fix` may not, is refused before that.
     ///
     /// The builds run in the sandbox if they repeat a record, or if the fix is one of [`update_crates`].
@@ -197,7 +205,10 @@ impl Builds {
             .source
             .canonicalize()
             .map_err(|error| BuildError::input("source tree", order.source, error))?;
-        let directory = order.directory.map_or_else(|| Ok(source.clone()), build_path::checked)?;
+        let directory = order.directory.map_or_else(
+            || Ok(order.recorded_directory().unwrap_or_else(|| source.clone())),
+            build_path::checked,
+        )?;
         let environment = order.environment.map_or_else(environment::of_process, Clone::clone);
         environment::check(&environment)?;
         if is_sandboxed {
@@ -223,7 +234,9 @@ impl Builds {
             if !modules.is_empty() && !scratch.has_namespace() && !is_sandboxed {
                 return Err(GoError::NoNamespace.into());
             }
-            patch::check(&watch, &scratch.tree(), &scratch.path("patch"), fix)?;
+            if !fix.is_empty() || !is_sandboxed {
+                patch::check(&watch, &scratch.tree(), &scratch.path("patch"), fix)?;
+            }
             modules.remove()?;
             let order = Order { source: &source, ..order };
             let mut isolated = is_sandboxed.then(|| Isolated::new(&watch, &scratch, &order)).transpose()?;
@@ -251,22 +264,33 @@ impl Builds {
             return Err(BuildError::NotTheRunningBuild { artifact, why, go_command });
         }
         let (run, modules) = (provenance.command.clone(), Copies::default());
-        Ok(Self { scratch, watch, run, artifact, old, provenance, applied: None, modules, isolated })
+        Ok(Self { scratch, watch, run, artifact, old, provenance, applied: Vec::new(), modules, isolated })
     }
 
     /// Takes the last fix out, and builds with this one.
     pub fn with(&mut self, fix: &[u8], on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
+        while let Some(last) = self.applied.pop() {
+            self.watch.staged(on_stage, |_| {
+                patch::undo(&self.watch, &self.scratch.tree(), &self.scratch.path("patch"), &last)
+            })?;
+        }
+        self.add_and_build(crate_versions::split(fix).0, fix, on_stage)
+    }
+
+    /// Adds a change to the copy. The record names `fix`.
+    fn add_and_build(
+        &mut self,
+        change: &[u8],
+        fix: &[u8],
+        on_stage: &mut dyn FnMut(Stage),
+    ) -> Result<Pair, BuildError> {
         let Self { scratch, watch, run, artifact, old, provenance, applied, modules, isolated } = self;
         let new = watch.staged(on_stage, |on_stage| {
             on_stage(Stage::BuildingNew);
-            let (fix, _) = crate_versions::split(fix);
-            applied
-                .take()
-                .map_or(Ok(()), |last| patch::undo(watch, &scratch.tree(), &scratch.path("patch"), &last))?;
-            modules.add(watch, &scratch.tree(), fix)?;
-            patch::apply(watch, &scratch.tree(), &scratch.path("patch"), fix)?;
-            *applied = Some(fix.to_vec());
-            scratch.wrap(scratch.flag_mode().with_fix(fix), Pass::New)?;
+            modules.add(watch, &scratch.tree(), change)?;
+            patch::apply_and_keep(watch, &scratch.tree(), &scratch.path("patch"), change)?;
+            applied.push(change.to_vec());
+            scratch.wrap(scratch.flag_mode().with_fix(change), Pass::New)?;
             let script = match isolated {
                 Some(isolated) => isolated.prepare(watch, scratch, modules.mounts()).map(|()| run.clone())?,
                 None => modules.around(run),

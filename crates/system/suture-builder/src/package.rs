@@ -37,6 +37,7 @@ use crate::{Pair, Stage, artifact, patch};
 use built::Built;
 pub use contents::{Contents, Remedy, Unknown};
 use debian::Debian;
+pub(crate) use debian::release::fetch as fetch_packages;
 pub use debian::{
     Database, Installed, Listing, News, Offers, Ownership, Replaced, System, Upgrade, Waiting, installed,
     is_newer, is_rebuild, news, update_cves,
@@ -45,6 +46,7 @@ pub use distribution::Origins;
 use distribution::{Distribution, Package};
 pub use jars::{Jars, Release, source_change};
 pub use maven::fixes::JarFixes;
+pub(crate) use maven::release::fetch as fetch_jars;
 pub use program::{Program, program_of};
 use root::Root;
 

@@ -29,6 +29,25 @@ pub(crate) fn apply(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) 
     if output.status.success() { Ok(()) } else { Err(does_not_apply(&output)) }
 }
 
+/// The directory in which [`apply_and_keep`] leaves the files as they were. A new file is empty there.
+pub(crate) fn originals(temporary: &Path) -> PathBuf {
+    temporary.join("originals")
+}
+
+/// As [`apply`], and keeps the [`originals`].
+pub(crate) fn apply_and_keep(
+    watch: &Watch,
+    tree: &Path,
+    temporary: &Path,
+    patch: &[u8],
+) -> Result<(), BuildError> {
+    crate::tree::remove(&originals(temporary)).map_err(BuildError::doing("running `patch`"))?;
+    let (strip, prefix) =
+        (strip(watch, tree, temporary, patch)?, format!("--prefix={}/", originals(temporary).display()));
+    let output = run(watch, tree, temporary, patch, &[strip, "--backup", &prefix])?;
+    if output.status.success() { Ok(()) } else { Err(does_not_apply(&output)) }
+}
+
 /// Takes a fix out again. It is one of a series, so its names begin with one directory.
 pub(crate) fn undo(watch: &Watch, tree: &Path, temporary: &Path, patch: &[u8]) -> Result<(), BuildError> {
     let output = run(watch, tree, temporary, patch, &["-p1", "--reverse"])?;

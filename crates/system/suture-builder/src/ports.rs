@@ -51,6 +51,10 @@ pub trait Ports {
         trial: &BTreeSet<usize>,
         on_step: &mut dyn FnMut(&str),
     ) -> Result<Trial<(Pair, ModuleFix)>, BuildError>;
+    /// The builds of the last trial, if its source can be rewritten.
+    fn builds(&mut self) -> Option<&mut crate::Builds> {
+        None
+    }
     /// The options that the comparison needs for a change.
     fn options(&self, change: usize) -> &[String];
     /// Takes the result of a trial. It has passed if there is no complaint.

@@ -1,4 +1,6 @@
-//! Packs two versions of a program, or of its Debian packages, into the file of a full update.
+//! Packs two versions of a program, of its Debian packages or of its jars into the file of a full update.
+
+pub mod release;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,17 +9,22 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use suture_bundle::update::{BuildChange, File, Packaging, Release, SCHEMA, Update};
+use suture_bundle::update::{BuildChange, File, Packaging, Release, Update, Versions};
+use suture_classes::jar::{self, Jar};
 use suture_elf::notes::identity;
 use suture_os::command::{self, Leftovers};
+
+use crate::Contents;
 
 const DEB_MAGIC: &[u8] = b"!<arch>\ndebian-binary";
 const UNPACK_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// A program or a package.
+/// A program, a package or a jar.
 struct Input {
     packaging: Packaging,
     name: String,
+    /// The same for both versions.
+    key: String,
     version: Option<String>,
     content: Vec<u8>,
     /// By their paths, without the version of a library.
@@ -31,31 +38,49 @@ struct Linked {
     bytes: usize,
 }
 
-/// `old` and `new` are each a program, a package, or a directory of packages. Returns the description and the file.
+impl Linked {
+    fn of(path: &Path, content: &[u8]) -> Option<Self> {
+        let of_jar = || Some((Jar::open(content, content.len() as u64).ok()?.build_id(), true));
+        let (id, is_library) = match identity(content) {
+            Some(identity) => (identity.build_id?, identity.is_library),
+            None if jar::is_one(content) && has_extension(path, "jar") => of_jar()?,
+            None => return None,
+        };
+        Some(Self { name: file_name(path), id, is_library, bytes: content.len() })
+    }
+}
+
+/// `old` and `new` are each a file, or a directory of packages or jars. Returns the description and the file.
 pub fn pack(old: &Path, new: &Path, none_critical: Option<String>) -> Result<(Update, Vec<u8>), String> {
     let (olds, news) = (inputs(old)?, inputs(new)?);
     let packaging = olds[0].packaging;
     if olds.iter().chain(&news).any(|input| input.packaging != packaging) {
-        return Err("one is a program, and the other a package".to_owned());
+        return Err("programs, packages and jars can't be mixed".to_owned());
     }
     let names =
-        |inputs: &[Input]| inputs.iter().map(|input| input.name.as_str()).collect::<Vec<_>>().join(", ");
-    if packaging == Packaging::Deb && names(&olds) != names(&news) {
+        |inputs: &[Input]| inputs.iter().map(|input| input.key.as_str()).collect::<Vec<_>>().join(", ");
+    if packaging != Packaging::File && names(&olds) != names(&news) {
         return Err(format!(
-            "each package needs both versions, but the old ones are {}, and the new ones {}",
+            "each package or jar needs both versions, but the old ones are {}, and the new ones {}",
             names(&olds),
             names(&news)
         ));
     }
-    let pairs = || olds.iter().zip(&news);
-    if let Some((old, _)) = pairs().find(|(old, new)| old.version.is_some() && old.version == new.version) {
+    let ids = |input: &Input| input.builds.values().map(|build| build.id.clone()).collect::<Vec<_>>();
+    let pairs =
+        || olds.iter().zip(&news).filter(|(old, new)| packaging != Packaging::Jars || ids(old) != ids(new));
+    if let Some((old, _)) =
+        pairs().find(|(old, new)| packaging == Packaging::Deb && old.version == new.version)
+    {
         return Err(format!("{} has the same version in both", old.name));
     }
     let mut builds: Vec<_> = pairs()
         .flat_map(|(old, new)| old.builds.iter().filter_map(|(path, own)| Some((own, new.builds.get(path)?))))
         .collect();
     builds.retain(|(old, new)| old.id != new.id);
-    builds.sort_by_key(|(old, _)| (old.is_library, Reverse(old.bytes)));
+    if packaging == Packaging::Deb {
+        builds.sort_by_key(|(old, _)| (old.is_library, Reverse(old.bytes)));
+    }
     if builds.is_empty() {
         return Err(
             "no program or library has another build-id, so no node could show that it runs the update"
@@ -64,7 +89,7 @@ pub fn pack(old: &Path, new: &Path, none_critical: Option<String>) -> Result<(Up
     }
     let release = |input: &Input| Release::of(input.version.clone(), &input.content);
     let update = Update {
-        schema: SCHEMA,
+        schema: packaging.schema(),
         packaging,
         files: pairs()
             .map(|(old, new)| File { name: old.name.clone(), old: release(old), new: release(new) })
@@ -88,11 +113,28 @@ pub fn pack(old: &Path, new: &Path, none_critical: Option<String>) -> Result<(Up
 /// At least one, sorted by name.
 fn inputs(path: &Path) -> Result<Vec<Input>, String> {
     let Ok(entries) = path.read_dir() else { return Ok(vec![input(path)?]) };
-    let is_deb = |path: &PathBuf| path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("deb"));
-    let debs = entries.flatten().map(|entry| entry.path()).filter(is_deb);
-    let mut inputs = debs.map(|path| input(&path)).collect::<Result<Vec<_>, _>>()?;
-    inputs.sort_by(|a, b| a.name.cmp(&b.name));
-    if inputs.is_empty() { Err(format!("`{}` has no `.deb` file", path.display())) } else { Ok(inputs) }
+    let is_wanted = |path: &PathBuf| has_extension(path, "deb") || has_extension(path, "jar");
+    let files = entries.flatten().map(|entry| entry.path()).filter(is_wanted);
+    let mut inputs = files.map(|path| input(&path)).collect::<Result<Vec<_>, _>>()?;
+    inputs.sort_by(|a, b| (&a.key, &a.name).cmp(&(&b.key, &b.name)));
+    if inputs.is_empty() {
+        Err(format!("`{}` has no `.deb` file and no jar", path.display()))
+    } else {
+        Ok(inputs)
+    }
+}
+
+fn has_extension(path: &Path, wanted: &str) -> bool {
+    path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case(wanted))
+}
+
+/// The version of a jar, and its name or path without that version.
+fn jar_version(content: &[u8], name: &str) -> (Option<String>, String) {
+    let (components, ..) = Contents::of_file(content, name).into_parts();
+    let version = components.into_iter().next().map(|first| first.version);
+    let key =
+        version.as_ref().map_or_else(|| name.to_owned(), |version| name.replace(&format!("-{version}"), ""));
+    (version.filter(|version| !version.contains('_')), key)
 }
 
 fn input(path: &Path) -> Result<Input, String> {
@@ -105,61 +147,72 @@ fn input(path: &Path) -> Result<Input, String> {
     if content.starts_with(DEB_MAGIC) {
         return package(path, content).map_err(|why| failed(&why));
     }
-    let identity = identity(&content)
-        .ok_or_else(|| failed(&"it is neither a linked 64-bit program nor a Debian package"))?;
-    let id = identity
-        .build_id
-        .ok_or_else(|| failed(&"it has no build-id, by which a node could tell that it runs"))?;
+    let linked = Linked::of(path, &content).ok_or_else(|| match identity(&content) {
+        Some(_) => failed(&"it has no build-id, by which a node could tell that it runs"),
+        None => failed(&"it is neither a linked 64-bit program, a Debian package nor a jar"),
+    })?;
     let name = file_name(path);
-    let linked = Linked { name: name.clone(), id, is_library: identity.is_library, bytes: content.len() };
-    Ok(Input {
-        packaging: Packaging::File,
-        name,
-        version: None,
-        content,
-        builds: BTreeMap::from([(String::new(), linked)]),
-    })
+    let (packaging, (version, key)) = match identity(&content) {
+        Some(_) => (Packaging::File, (None, String::new())),
+        None => (Packaging::Jars, jar_version(&content, &name)),
+    };
+    Ok(Input { packaging, name, key, version, content, builds: BTreeMap::from([(String::new(), linked)]) })
+}
+
+fn dpkg_deb(arguments: &[&std::ffi::OsStr]) -> Result<String, String> {
+    let run = command::succeed(Command::new("dpkg-deb").args(arguments), UNPACK_TIMEOUT, Leftovers::Kill);
+    run.map(|run| run.stdout.text()).map_err(|why| format!("`dpkg-deb` {why}"))
+}
+
+/// Visits the programs, libraries and jars of a package, each with its path and its content.
+fn unpack(
+    package: &Path,
+    mut visit: impl FnMut(&str, Linked, Vec<u8>),
+) -> Result<(), Box<dyn std::error::Error>> {
+    let root = tempfile::tempdir()?;
+    dpkg_deb(&["--extract".as_ref(), package.as_ref(), root.path().as_ref()])?;
+    for entry in walkdir::WalkDir::new(&root).sort_by_file_name() {
+        let entry = entry?;
+        let file = if entry.file_type().is_file() { fs::read(entry.path())? } else { continue };
+        if let Some(linked) = Linked::of(entry.path(), &file) {
+            visit(&entry.path().strip_prefix(&root)?.to_string_lossy(), linked, file);
+        }
+    }
+    Ok(())
 }
 
 fn package(path: &Path, content: Vec<u8>) -> Result<Input, Box<dyn std::error::Error>> {
-    let (path, root) = (std::path::absolute(path)?, tempfile::tempdir()?);
-    let run = |command: &mut Command| {
-        command::succeed(command, UNPACK_TIMEOUT, Leftovers::Kill).map_err(|why| format!("`dpkg-deb` {why}"))
-    };
+    let (path, mut builds) = (std::path::absolute(path)?, BTreeMap::new());
     let fields =
-        run(Command::new("dpkg-deb").args(["--show", "--showformat=${Package} ${Version}"]).arg(&path))?
-            .stdout
-            .text();
+        dpkg_deb(&["--show".as_ref(), "--showformat=${Package} ${Version}".as_ref(), path.as_ref()])?;
     let (name, version) = fields.split_once(' ').ok_or("it names no package")?;
-    run(Command::new("dpkg-deb").arg("--extract").arg(&path).arg(root.path()))?;
-    let mut builds = BTreeMap::new();
-    for entry in walkdir::WalkDir::new(&root) {
-        let entry = entry?;
-        let file = if entry.file_type().is_file() { fs::read(entry.path())? } else { continue };
-        if let Some(identity) = identity(&file)
-            && let Some(id) = identity.build_id
-        {
-            let inside = entry.path().strip_prefix(&root)?.to_string_lossy();
-            // A release may move its files from `/lib` to `/usr/lib`.
-            let key = inside.trim_start_matches("usr/").split(".so.").next().unwrap_or_default().to_owned();
-            builds.insert(
-                key,
-                Linked {
-                    name: file_name(entry.path()),
-                    id,
-                    is_library: identity.is_library,
-                    bytes: file.len(),
-                },
-            );
+    unpack(&path, |inside, linked, file| {
+        // A release may move its files from `/lib` to `/usr/lib`.
+        let key = inside.trim_start_matches("usr/").split(".so.").next().unwrap_or_default();
+        builds.insert(if jar::is_one(&file) { jar_version(&file, key).1 } else { key.to_owned() }, linked);
+    })?;
+    let (name, version) = (name.to_owned(), Some(version.to_owned()));
+    Ok(Input { packaging: Packaging::Deb, key: name.clone(), name, version, content, builds })
+}
+
+/// The programs, libraries and jars in both versions of an update, by their build-ids.
+pub fn builds(
+    update: &Update,
+    contents: &[Versions<'_>],
+) -> Result<BTreeMap<String, Vec<u8>>, Box<dyn std::error::Error>> {
+    let mut all = BTreeMap::new();
+    for (file, content) in
+        update.files.iter().zip(contents).flat_map(|(file, both)| both.map(|content| (file, content)))
+    {
+        if update.packaging == Packaging::Deb {
+            let package = tempfile::NamedTempFile::new()?;
+            fs::write(&package, content)?;
+            unpack(package.path(), |_, linked, content| drop(all.insert(linked.id, content)))?;
+        } else {
+            all.extend(Linked::of(file.name.as_ref(), content).map(|linked| (linked.id, content.to_vec())));
         }
     }
-    Ok(Input {
-        packaging: Packaging::Deb,
-        name: name.to_owned(),
-        version: Some(version.to_owned()),
-        content,
-        builds,
-    })
+    Ok(all)
 }
 
 fn file_name(path: &Path) -> String {

@@ -59,7 +59,7 @@ pub fn compare(old: &BuildFile<'_>, new: &BuildFile<'_>, options: &Options) -> R
     }
     if !options.only.is_empty() || !options.values.is_empty() {
         return Err(Failure::usage("--class and --value are about classes, and the builds are no jars")
-            .help("leave them out"));
+            .help("leave them out; for Go, --value needs `suture build` with one patch or with --module"));
     }
     let builds = parse(old, "old").and_then(|old| Ok((old, parse(new, "new")?)));
     let (old_build, new_build) = match builds {
@@ -150,7 +150,8 @@ pub fn options(
         below: bases.iter().map(|path| earlier(path)).collect::<Result<_, _>>()?,
         marks,
         only: choices.classes.clone(),
-        values,
+        values: if choices.rewrite.is_some() { BTreeMap::new() } else { values },
+        notes: choices.rewrite.clone().unwrap_or_default(),
         ignored_symbols: choices.ignore_symbol.iter().cloned().collect::<BTreeSet<_>>(),
         names: (file_name(old.path), file_name(new.path)),
     })

@@ -11,6 +11,7 @@ mod fixes;
 mod package;
 mod project;
 mod request;
+mod rewrite;
 mod series;
 mod witnesses;
 
@@ -42,6 +43,8 @@ pub enum Outcome {
     Built(Box<Built>),
     /// The result of each advised fix, and the build with those that go live.
     Ported(Vec<Ported>, Option<Box<Built>>),
+    /// The answer to the request for a full update.
+    Release(suture_builder::update::release::Packed),
 }
 
 /// The result of one fix of [`ProjectFix::Advised`] or [`PackageFix::Advised`].
@@ -126,6 +129,10 @@ pub fn run(request: &Request, observer: &mut dyn Observer) -> Result<Outcome, Fa
     match &request.subject {
         Subject::Project(project) => project::run(project, request, observer),
         Subject::Package(package) => package::run(package, request, observer),
+        Subject::Release(order) => order
+            .run(&mut |what| observer.step(what))
+            .map(Outcome::Release)
+            .map_err(|error| Failure { help: None, ..crate::builds::failure(&error) }),
     }
 }
 

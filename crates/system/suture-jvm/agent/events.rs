@@ -22,7 +22,8 @@ pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]
     };
     let (host, hash) = (patch.hosts.get(index)?, jvm.hash(loader));
     let is_switch = is_loaded && jvm.flags() & SWITCHES != 0;
-    let fits = !loader.is_null() && is_old(host, bytes);
+    let patched = if loader.is_null() { None } else { patched(host, bytes) };
+    let fits = patched.is_some();
     let first_fits = STATE.with(|state| {
         state.round.seen.insert((hash, name.into()));
         state.switching.iter_mut().for_each(|own| own.has_effect |= !is_switch);
@@ -47,7 +48,7 @@ pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]
         ))),
     };
     match prepared {
-        Ok(()) => Some(host.new.clone()),
+        Ok(()) => patched,
         // No class file has one byte, so the whole switch fails.
         Err(Some(refusal)) if is_switch => {
             STATE
@@ -59,6 +60,14 @@ pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]
             None
         }
     }
+}
+
+/// The code of an agent that comes earlier stays.
+fn patched(host: &Host, bytes: &[u8]) -> Option<Vec<u8>> {
+    if is_old(host, bytes) {
+        return Some(host.new.clone());
+    }
+    Class::read(bytes).ok()?.with_fix(&Class::read(&host.old).ok()?, &Class::read(&host.new).ok()?)
 }
 
 fn is_old(host: &Host, bytes: &[u8]) -> bool {

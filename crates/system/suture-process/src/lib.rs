@@ -59,6 +59,7 @@ mod backoff;
 mod cgroup;
 mod cgroup_memory;
 mod config;
+mod content_id;
 mod copies;
 mod coverage;
 mod cpus;

@@ -51,7 +51,13 @@ impl TargetProcess {
         let text = proc::read_text(thread, "maps").map_err(denied(pid))?;
         let maps = maps::parse(&text).map_err(|error| Refusal::Unsupported(error.to_string()))?;
         let auxv = proc::read(thread, "auxv").map_err(refused)?;
-        let modules = modules::find(&maps, &Paged::new(&memory), &auxv);
+        let mut modules = modules::find(&maps, &Paged::new(&memory), &auxv);
+        if let Some(program) =
+            modules.iter_mut().find(|module| module.is_executable && module.build_id.is_none())
+            && modules::foreign_runtime(std::slice::from_ref(program), &memory).is_some()
+        {
+            program.build_id = crate::content_id::of_program(thread);
+        }
         let mut target = Self {
             pid,
             start,

@@ -86,6 +86,7 @@ impl Driver {
                     let (file, directory) =
                         (self.directory().join(bundle_file(&bundle)), self.state.update(&bundle));
                     let request = UpdateRequest {
+                        probation: None,
                         file,
                         bundle: bundle.clone(),
                         directory,

@@ -38,7 +38,7 @@ pub(super) fn processes() -> impl Iterator<Item = Examined> {
 }
 
 /// Whether all of those have ended.
-fn is_deserted() -> bool {
+pub(super) fn is_deserted() -> bool {
     std::thread::sleep(READY_EVERY);
     let is_left = |pid: &i32| *pid > std::process::id() as i32 && suture_os::process::runs_a_program(*pid);
     suture_os::process::all().is_ok_and(|pids| !pids.iter().any(is_left))

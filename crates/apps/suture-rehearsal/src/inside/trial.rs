@@ -42,6 +42,12 @@ pub(super) fn run(job: &Job) -> Answer {
             ("applied-again", Run::applied_again),
             ("hole-returns", Run::hole_returns),
         ],
+        Trial::Outdated(ref builds) => {
+            return super::update::control(&job.settings, builds).map_err(Broken::Setup);
+        }
+        Trial::Updated(ref paths) => {
+            return super::update::cycle(&job.settings, paths).map_err(Broken::Setup);
+        }
         Trial::Fixed { .. } => &[("fixed-build", Run::fixed_build)],
         Trial::Traced(ref paths) => {
             let reached = coverage::record(job, paths).map_err(|why| Broken::Setup(why.to_string()))?;

@@ -77,6 +77,11 @@ impl<'a> Job<'a> {
             .find(|file| software::build_id(file).as_ref() == Some(&self.target.build))
     }
 
+    /// The same, or else the program of a local process.
+    pub(crate) fn program(&self) -> Option<PathBuf> {
+        self.program_file().or_else(|| Some(format!("/proc/{}/exe", self.pid(false)?).into()))
+    }
+
     /// The build of a program with new versions of the components that it links.
     pub(super) fn project(
         &self,

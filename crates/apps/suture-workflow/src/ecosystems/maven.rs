@@ -72,7 +72,7 @@ impl Registry for Maven {
         let name = jar.file_name().unwrap_or_default().to_string_lossy();
         let warning =
             Some(format!("the copy has only loaded and verified the classes of {name}, and has run none"));
-        Ok(rehearsal::of_jar(&name).map(|settings| Rehearsal { settings, warning }))
+        Ok(rehearsal::of_jars(&[&name]).map(|settings| Rehearsal { settings, warning }))
     }
 }
 

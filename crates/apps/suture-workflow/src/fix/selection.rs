@@ -84,7 +84,7 @@ pub(super) fn unknown(word: &str) -> Failure {
 }
 
 /// The processes that a word chooses.
-fn chosen(word: &str) -> Vec<i32> {
+pub(super) fn chosen(word: &str) -> Vec<i32> {
     let (none, own) = (Selection::default, vec![word.to_owned()]);
     let ways = [
         Selection { pids: Vec::from_iter(word.parse().ok()), ..none() },

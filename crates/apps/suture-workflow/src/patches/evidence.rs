@@ -99,7 +99,9 @@ impl<'t> Evidence<'t> {
     pub(super) fn add(&mut self, step: &Step, outcome: &Outcome) {
         let open = |why: Option<String>| Fate::Open(why.unwrap_or_else(|| NO_VERDICT.to_owned()));
         let built = match outcome {
-            Outcome::Prepared(..) | Outcome::Ported(..) => return self.add_all(step, &open(None)),
+            Outcome::Prepared(..) | Outcome::Ported(..) | Outcome::Release(_) => {
+                return self.add_all(step, &open(None));
+            }
             Outcome::Unchanged(_, coverage) => {
                 return self.record(step, step.all(&Fate::NotInProgram), coverage);
             }
@@ -166,7 +168,7 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
                 Fate::NotInProgram => {
                     incomplete.or_else(|| files.iter().find_map(|file| file.unproven.get(id).cloned()))
                 }
-                Fate::Open(_) => None,
+                Fate::Restart | Fate::Open(_) => None,
             };
             if let Some(open) = doubt {
                 *fate = open;

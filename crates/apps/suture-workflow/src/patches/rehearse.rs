@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::Value;
+use suture_bundle::update::Packaging;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::software::Service;
 use suture_host::audit::act::INTERRUPTED;
@@ -111,6 +112,69 @@ pub(crate) fn as_offered(
         trial => trial?,
     };
     Ok(trial.map(|trial| trial.summary))
+}
+
+/// Rehearses a full update with the user's file for the daemon, or else with a derived one. Returns its predicate too.
+pub(crate) fn restart(
+    bundle: &[u8],
+    update: &Update,
+    service: &Service,
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> Result<(Summary, Value), Failure> {
+    let (work, daemon) = (scratch()?, suture_proposal::restart::daemon(service));
+    let (own, derived) = (supply.place(&format!("{daemon}.rehearsal.toml")), work.path().join(SETTINGS));
+    write(&work.path().join(BUNDLE), 0o644, bundle)?;
+    voice.step(&format!("rehearsing the restart of {daemon}"));
+    let attempt = || {
+        if own.exists() {
+            return once(work.path(), &own, &[], supply, voice);
+        }
+        let Rehearsal { settings, warning } = of_old_files(work.path(), bundle, update, service)?;
+        write(&derived, 0o644, settings)?;
+        once(work.path(), &derived, &[], supply, voice).map(|trial| Trial { warning, ..trial })
+    };
+    let Trial { settings, summary, warning } = attempt().map_err(|failure| {
+        let why = format!("it can't be rehearsed: {}", failure.why.as_ref().unwrap_or(&failure.what));
+        failure.why(&why).help(format!("write {}; `suture rehearse --help` has its keys", own.display()))
+    })?;
+    let predicate = summary.predicate(
+        &[(SETTINGS.to_owned(), settings)],
+        summary.warnings.iter().cloned().chain(warning).collect(),
+    );
+    Ok((summary, predicate.into()))
+}
+
+/// Derives a rehearsal from the old version in a full update, and puts that version into `work`.
+fn of_old_files(
+    work: &Path,
+    bundle: &[u8],
+    update: &Update,
+    service: &Service,
+) -> Result<Rehearsal, Failure> {
+    let unknown = || Failure::usage(format!("no package says how {} is started", service.name));
+    let bundled = suture_host::bundles::open(Path::new(BUNDLE), bundle)?.1.update.ok_or_else(unknown)?;
+    let names: Vec<_> = bundled.update.files.iter().map(|file| file.name.as_str()).collect();
+    let (settings, warning) = match bundled.update.packaging {
+        Packaging::Deb => (rehearsal::of_package(update, service), None),
+        Packaging::File => write(&work.join("program"), 0o755, bundled.contents[0][0])
+            .map(|()| (Some(rehearsal::of_program()), None))?,
+        Packaging::Jars => {
+            names
+                .iter()
+                .zip(&bundled.contents)
+                .try_for_each(|(name, [old, _])| write(&work.join("lib").join(name), 0o644, old))?;
+            write(&work.join(rehearsal::LOADER.0), 0o644, rehearsal::LOADER.1)?;
+            (
+                rehearsal::of_jars(&names),
+                Some(
+                    "the copy has only loaded and verified the classes of the jars, and has run none"
+                        .to_owned(),
+                ),
+            )
+        }
+    };
+    Ok(Rehearsal { settings: settings.ok_or_else(unknown)?, warning })
 }
 
 /// Rehearses as this file says.

@@ -11,9 +11,9 @@ use suture_fleet_api::view::{FleetView, RolloutState};
 use suture_host::Failure;
 use suture_host::trust::permission;
 use suture_proposal::bundle::{Made, Opened};
-use suture_proposal::plan::Nodes;
+use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::update::{Target, Update};
-use suture_proposal::{marks, review};
+use suture_proposal::{marks, restart, review};
 use suture_text::page::listed;
 use suture_transport::OperatorClient;
 use suture_trust::{Kind, Role};
@@ -49,8 +49,15 @@ impl Member<'_> {
         let waiting = fleet.proposals.iter().filter(|own| own.is_open).map(|own| &own.proposal);
         let meant = waiting.filter(|own| {
             own.vulnerabilities.iter().chain([&own.subject]).any(|own| own.eq_ignore_ascii_case(word))
+                || own.follows.is_some() && restart::is_of(&own.subject, word)
         });
-        let name = match meant.map(|own| own.name.clone()).collect::<Vec<_>>().as_slice() {
+        let (restarts, live): (Vec<_>, Vec<_>) = meant.partition(|own| own.follows.is_some());
+        let meant = if restarts.is_empty() || live.iter().any(|own| own.bundle().is_some()) {
+            live
+        } else {
+            restarts
+        };
+        let name = match meant.iter().map(|own| own.name.clone()).collect::<Vec<_>>().as_slice() {
             [] => word.to_owned(),
             [name] => name.clone(),
             names => {
@@ -72,6 +79,36 @@ impl Member<'_> {
 }
 
 impl Review<'_> {
+    /// Whether it restarts a service.
+    pub fn is_restart(&self) -> bool {
+        self.opened.is_update()
+    }
+
+    /// The full updates for which this is the last live patch that waits.
+    pub fn followers(&self) -> Result<Vec<Self>, Failure> {
+        let has_rollout = |name: &String| self.fleet.rollouts.iter().any(|rollout| rollout.name == *name);
+        let waiting = || {
+            self.fleet
+                .proposals
+                .iter()
+                .filter(|known| known.is_open && !has_rollout(&known.proposal.name))
+                .map(|known| &known.proposal)
+        };
+        let is_last = |names: &Vec<String>| {
+            names.contains(&self.name)
+                && waiting().all(|other| other.name == self.name || !names.contains(&other.name))
+        };
+        waiting()
+            .filter(|proposal| proposal.follows.as_ref().is_some_and(is_last))
+            .map(|proposal| self.member.review(&proposal.name))
+            .collect()
+    }
+
+    /// Whether its rollout starts without another command. A restart does so only in a window of its plan.
+    pub fn starts_by_itself(&self) -> bool {
+        !self.is_restart() || Plan::read(&self.opened.plan).is_ok_and(|plan| plan.has_update_window())
+    }
+
     /// Whether the reviewer must say why members with and without the patch agree. Nothing has computed that.
     pub fn needs_reason(&self) -> Result<bool, Failure> {
         Ok(self.judged("")?.facts.is_laxer())
@@ -96,7 +133,14 @@ impl Review<'_> {
     }
 
     /// Nothing that is signed leaves this process unless the same deltas come out. Returns the rollout's state before.
-    pub fn approve(&self, reason: Option<&str>, supply: &Supply) -> Result<Option<RolloutState>, Failure> {
+    ///
+    /// The rollout waits for the one named by `after`.
+    pub fn approve(
+        &self,
+        reason: Option<&str>,
+        after: Option<&str>,
+        supply: &Supply,
+    ) -> Result<Option<RolloutState>, Failure> {
         let mut statements = self.sign(Kind::Reviewed, json!({}))? + &self.sign(Kind::Approved, json!({}))?;
         if let Some(reason) = reason.filter(|_| self.needs_reason().unwrap_or(true)) {
             statements += &self.sign(Kind::Laxer, json!({ "reason": reason }))?;
@@ -135,7 +179,7 @@ impl Review<'_> {
                     rollout: rollout.clone(),
                     bundle,
                     plan: self.opened.plan.clone(),
-                    after: None,
+                    after: after.filter(|_| self.starts_by_itself()).map(str::to_owned),
                 },
                 "",
             )?;
@@ -143,7 +187,10 @@ impl Review<'_> {
             return Err(Failure::by_target(format!("the rollout {rollout} has another bundle"))
                 .help("`suture propose --again` takes another name"));
         }
-        if state.is_none_or(|state| state == RolloutState::Planned) {
+        if self.starts_by_itself()
+            && after.is_none()
+            && state.is_none_or(|state| state == RolloutState::Planned)
+        {
             server
                 .act(
                     Command::Steer { rollout: rollout.clone(), request: Steering::Start },
@@ -171,8 +218,9 @@ impl Review<'_> {
                     self.name
                 ))
         };
-        let is_patched =
-            |target: &&Target| self.opened.facts.iter().any(|facts| facts.old_build_id == target.build);
+        let is_patched = |target: &&Target| {
+            self.is_restart() || self.opened.facts.iter().any(|facts| facts.old_build_id == target.build)
+        };
         let families: BTreeSet<_> =
             record.update.targets.iter().filter(is_patched).map(Target::family).collect();
         let targets = record
@@ -204,14 +252,22 @@ impl Review<'_> {
             new_releases: true,
             ..supply.clone()
         };
-        let made = Maker {
+        let maker = Maker {
             supply,
             marks: marks::of(&record.update, !is_local),
             local: &[],
             is_reviewed: !self.opened.diff.is_empty(),
             voice,
-        }
-        .make(&update)?;
+        };
+        let made = if self.is_restart() {
+            let again = maker.restart_again(&update, &record.fates)?;
+            if let Some(id) = again.update.introduces.keys().find(|id| !update.introduces.contains_key(*id)) {
+                return Err(differs(&format!("its new versions have {id}, which its record omits")));
+            }
+            again.made
+        } else {
+            maker.make(&update)?
+        };
         require_stageable(&made)?;
         self.opened.difference(&made).map_or(Ok(made), |why| Err(differs(&why)))
     }

@@ -114,6 +114,9 @@ impl<'a> Builder<'a> {
             self.tried.insert(key(own, &needs.software), Instant::now());
             self.voice.step(&own.proposal.state());
         }
+        for restart in &needs.restarts {
+            self.voice.step(&restart.proposal.state());
+        }
         for sentence in needs.unchecked.sentences() {
             if self.begins(&sentence) {
                 self.voice.note(&format!("not checked: {sentence}"));

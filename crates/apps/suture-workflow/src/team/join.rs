@@ -8,7 +8,7 @@ use serde::Serialize;
 use suture_host::{Failure, files, processes, software};
 use suture_node::{DEFAULT_SETTINGS, DEFAULT_STATE, StateDirectory};
 use suture_proposal::consensus::Role;
-use suture_proposal::daemons::{Daemon, rule, written};
+use suture_proposal::daemons::{Daemon, rule, update_key, written};
 use suture_proposal::invitation::Invitation;
 use suture_text::page::listed;
 use suture_transport::{Endpoint, OperatorClient};
@@ -261,6 +261,7 @@ fn recognise(
         // One standalone server says nothing about the JVMs that start later.
         let stated = consensus.filter(|_| role != Role::Local || name != "java");
         patch.extend(stated.map(|is_member| ("consensus".to_owned(), is_member.into())));
+        patch.extend([update_key(None)]);
         text.extend([
             written("patch", &[patch]),
             written("signal", &signals[known..]),

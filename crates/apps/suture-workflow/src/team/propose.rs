@@ -14,6 +14,7 @@ use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_patch::Class;
+use suture_proposal::advisories::Advisories;
 use suture_proposal::bundle::Made;
 use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::update::{Fate, Fates, Update, ported};
@@ -32,7 +33,7 @@ use crate::scan::{Data, Scanned, Scanner, introduced};
 /// How long a node that has just joined may take to list its software.
 const LISTING: Duration = Duration::from_secs(15);
 /// An act must fit into one entry of the log.
-const IDS_MAX: usize = 400;
+pub(super) const IDS_MAX: usize = 400;
 
 /// What the author decides.
 #[derive(Debug, Clone)]
@@ -60,6 +61,8 @@ impl Terms {
 pub struct Needs {
     /// Each with its proposal.
     pub updates: Vec<Proposed>,
+    /// The full updates for what those leave open, once they are built.
+    pub restarts: Vec<Proposed>,
     /// What nobody can tell about.
     pub unchecked: Unchecked,
     /// The findings for all that the fleet runs.
@@ -69,6 +72,11 @@ pub struct Needs {
     /// The verdicts for all processes, once the server has the scan.
     pub exposure: Option<ExposureView>,
     pub(super) software: SoftwareView,
+    pub(super) advisories: Advisories,
+    /// All updates of the scan.
+    pub(super) offered: Vec<Update>,
+    /// The names of the daemons that were asked for, if any.
+    pub(super) named: BTreeSet<String>,
 }
 
 /// One update and its proposal.
@@ -109,6 +117,11 @@ fn draft(name: String, update: &Update) -> Proposal {
 }
 
 impl Proposed {
+    pub(super) fn new(proposal: Proposal, update: Update, fleet: &FleetView) -> Self {
+        let rollout = fleet.rollouts.iter().find(|own| own.name == proposal.name).map(|own| own.state);
+        Self { proposal, rollout, update, fates: Fates::new(), told: None, raised: Vec::new() }
+    }
+
     /// Whether it has yet to be built.
     pub fn is_due(&self) -> bool {
         matches!(self.proposal.progress, Readiness::Building | Readiness::Failed(_))
@@ -165,14 +178,7 @@ impl Proposed {
         };
         let told = own.find(covers).filter(|_| !again).cloned();
         let proposal = told.clone().unwrap_or(new);
-        Self {
-            rollout: rollout(&proposal.name),
-            proposal,
-            update,
-            fates: Fates::new(),
-            told,
-            raised: Vec::new(),
-        }
+        Self { told, ..Self::new(proposal, update, fleet) }
     }
 }
 
@@ -202,7 +208,7 @@ impl Member<'_> {
         let all: Vec<&Service> = software.services.iter().map(|own| &own.service).collect();
         let named: Vec<_> =
             all.iter().copied().filter(|service| word.is_some_and(|word| service.is_called(word))).collect();
-        let Scanned { scan, mut updates, .. } =
+        let Scanned { scan, mut updates, advisories } =
             scanner.scan(&all, &terms.supply, Data::Refreshed, self.voice);
         let mut unchecked =
             Unchecked::of(&scan, if named.is_empty() { &all } else { &named }.iter().copied());
@@ -225,6 +231,7 @@ impl Member<'_> {
                 }
             }
         }
+        let offered = updates.clone();
         updates.retain(|update| {
             word.is_none_or(|word| update.is_called(word) || named.iter().any(|own| update.concerns(own)))
         });
@@ -245,7 +252,19 @@ impl Member<'_> {
                 .help(help));
         }
         let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms.again)).collect();
-        Ok(Needs { updates, unchecked, scan, unpatchable, exposure: None, software })
+        let named = named.into_iter().map(suture_proposal::restart::daemon).collect();
+        Ok(Needs {
+            updates,
+            restarts: Vec::new(),
+            unchecked,
+            scan,
+            unpatchable,
+            exposure: None,
+            software,
+            advisories,
+            offered,
+            named,
+        })
     }
 
     /// Sends the scan first, so that the server knows all vulnerabilities during the builds.
@@ -274,13 +293,19 @@ impl Member<'_> {
             }
             self.tell(own)?;
         }
-        self.scan_patched(needs, &terms.supply)?;
+        let restarted = self.propose_restarts(needs, terms)?;
+        self.scan_patched(needs, restarted, &terms.supply)?;
         needs.exposure = Some(self.server.ask(|client, login| client.exposure(login, None))?);
         Ok(())
     }
 
     /// Adds the files as nodes will report them with the new patches, so that a rollout leaves nothing unchecked.
-    fn scan_patched(&self, needs: &mut Needs, supply: &Supply) -> Result<(), Failure> {
+    fn scan_patched(
+        &self,
+        needs: &mut Needs,
+        restarted: Vec<LoadedFile>,
+        supply: &Supply,
+    ) -> Result<(), Failure> {
         let patched = |file: &LoadedFile| {
             let proposals =
                 needs.updates.iter().filter(|proposed| proposed.proposal.builds.contains(&file.build));
@@ -305,6 +330,7 @@ impl Member<'_> {
                 release: view.service.release.clone(),
                 ..Service::default()
             })
+            .chain([Service { files: restarted, ..Service::default() }])
             .filter(|service| !service.files.is_empty())
             .collect();
         if services.is_empty() {
@@ -319,7 +345,7 @@ impl Member<'_> {
         self.server.ask(|client, login| client.upload_scan(login, &needs.scan)).map(drop)
     }
 
-    fn tell(&self, own: &mut Proposed) -> Result<(), Failure> {
+    pub(super) fn tell(&self, own: &mut Proposed) -> Result<(), Failure> {
         if own.told.as_ref() != Some(&own.proposal) {
             match self.server.act(Command::Propose(Box::new(own.proposal.clone())), "") {
                 // Another author was quicker.
@@ -358,6 +384,32 @@ impl Member<'_> {
             self.classify_case(update, &strictest.bytes);
         }
         require_stageable(&made)?;
+        let bundle = self.bundle((update, &made), in_group, software, terms)?;
+        let services: Vec<_> = software.services.iter().map(|own| &own.service).collect();
+        let rehearsal = rehearse::run(&bundle, (update, &made), &services, supply, voice)?;
+        // A quicker author's patch stays, unless this one has something that the reviewer must see.
+        let mut waiting = self.proposals()?.into_iter().map(|known| known.proposal);
+        let is_same = |known: &Proposal| {
+            known.name == own.proposal.name && known.builds.is_superset(&own.proposal.builds)
+        };
+        if let Some(quicker) =
+            waiting.find(is_same).filter(|known| known.bundle().is_some() && !terms.has_answers())
+        {
+            own.told = Some(quicker.clone());
+            own.proposal = quicker;
+            return Ok(own.proposal.progress.clone());
+        }
+        own.proposal.is_answered = terms.has_answers();
+        self.publish(&own.proposal.name, &bundle, rehearsal)
+    }
+
+    pub(super) fn bundle(
+        &self,
+        (update, made): (&Update, &Made),
+        in_group: bool,
+        software: &SoftwareView,
+        terms: &Terms,
+    ) -> Result<Vec<u8>, Failure> {
         // By now, nodes that had just joined have measured their signals.
         let (fleet, present) =
             (self.server.ask(OperatorClient::fleet)?, self.server.ask(OperatorClient::software)?);
@@ -372,29 +424,22 @@ impl Member<'_> {
             unrecognised,
             plan: Some(&plan),
         };
-        let bundle = made
-            .bundle(update, &supply.accepted, authorship)
-            .map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?;
-        let services: Vec<_> = software.services.iter().map(|own| &own.service).collect();
-        let rehearsal = rehearse::run(&bundle, (update, &made), &services, supply, voice)?;
-        let subject = (own.proposal.name.as_str(), Digest::of(&bundle));
+        made.bundle(update, &terms.supply.accepted, authorship)
+            .map_err(|why| Failure::unexpected("no bundle can be made").why(&why))
+    }
+
+    /// Signs a rehearsed bundle, and uploads it.
+    pub(super) fn publish(
+        &self,
+        name: &str,
+        bundle: &[u8],
+        rehearsal: serde_json::Value,
+    ) -> Result<Readiness, Failure> {
+        let subject = (name, Digest::of(bundle));
         let statements = self.sign(subject, Kind::Authored, Some(Role::Author), json!({}))?
             + &self.sign(subject, Kind::Rehearsed, None, rehearsal)?;
-        // A quicker author's patch stays, unless this one has something that the reviewer must see.
-        let mut waiting = self.proposals()?.into_iter().map(|known| known.proposal);
-        let is_same = |known: &Proposal| {
-            known.name == own.proposal.name && known.builds.is_superset(&own.proposal.builds)
-        };
-        if let Some(quicker) =
-            waiting.find(is_same).filter(|known| known.bundle().is_some() && !terms.has_answers())
-        {
-            own.told = Some(quicker.clone());
-            own.proposal = quicker;
-            return Ok(own.proposal.progress.clone());
-        }
         let digest = subject.1.to_string();
-        own.proposal.is_answered = terms.has_answers();
-        self.server.ask(|client, login| client.upload_bundle(login, &bundle))?;
+        self.server.ask(|client, login| client.upload_bundle(login, bundle))?;
         self.server.ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))?;
         Ok(Readiness::Ready(digest))
     }

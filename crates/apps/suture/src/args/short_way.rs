@@ -12,6 +12,7 @@ use super::duration;
 ///
 /// It lists the vulnerabilities that waiting updates fix, and asks once. Then it builds each update,
 /// applies what can go live, and watches the processes. An agent keeps the patches over restarts.
+/// For the rest it offers a full update, which only --restart carries out.
 ///
 /// The exit code is 3 if a vulnerability stays open, and else 1 if something can't be checked.
 #[derive(Debug, Args)]
@@ -32,6 +33,16 @@ pub(crate) struct FixArgs {
     /// Take the patches of `suture fix` back
     #[arg(long)]
     pub(crate) undo: bool,
+
+    /// For what can't go live, install the fixed release and restart the daemon's systemd unit
+    ///
+    /// If the new version fails, the old one is restored. With --undo, the last such update is taken back instead of the patches.
+    #[arg(long)]
+    pub(crate) restart: bool,
+
+    /// The same, with a shell command that restarts the daemon, or starts it if it is down
+    #[arg(long, value_name = "COMMAND", requires = "target", conflicts_with = "undo", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) restart_with: Option<String>,
 
     /// Also patch members of consensus groups
     ///
@@ -55,7 +66,7 @@ pub(crate) struct SearchArgs {
     #[arg(long, value_name = "DIR|URL", value_hint = ValueHint::DirPath, hide_short_help = true)]
     pub(crate) advisories: Option<PathBuf>,
 
-    /// Also build a package whose update is another upstream release
+    /// Also build a package whose update is another upstream release, and let a restart leave the release line
     #[arg(long, hide_short_help = true)]
     pub(crate) new_releases: bool,
 
@@ -153,8 +164,9 @@ pub(crate) struct JoinArgs {
 
 /// Build, rehearse and sign the security updates that the fleet lacks
 ///
-/// Each update becomes a proposal, and nothing runs until another person approves it. Builds of
-/// packages use sudo. The exit code is 3 if a vulnerability gets no live patch, and else 1 if
+/// Each update becomes a proposal, and nothing runs until another person approves it. What can't go
+/// live is proposed as a full update. Builds of packages use sudo.
+/// The exit code is 3 if a vulnerability gets no live patch, and else 1 if
 /// something can't be checked.
 #[derive(Debug, Args)]
 pub(crate) struct ProposeArgs {
@@ -190,6 +202,8 @@ pub(crate) struct ProposeArgs {
 ///
 /// It shows the source change, what the patch touches, the rehearsal and what is assumed, and asks
 /// once. Nothing is signed unless your own build gives the same patch. Builds of packages use sudo.
+///
+/// The approval covers the full update that follows the patch. That restarts nothing before a window of its plan, or `suture rollout start`.
 #[derive(Debug, Args)]
 pub(crate) struct ApproveArgs {
     /// The proposal, or its package or CVE; without it, the waiting ones are listed

@@ -27,7 +27,9 @@ pub(super) fn run(args: &BuildArgs, console: &Console) -> Result<Exit, Failure> 
         Outcome::Prepared(file, package) => return prepared(&file, &package, console),
         Outcome::Unchanged(file, _) => return unchanged(&file, console),
         Outcome::Built(built) => built,
-        Outcome::Ported(..) => return Err(Failure::unexpected("the build has answered another request")),
+        Outcome::Ported(..) | Outcome::Release(_) => {
+            return Err(Failure::unexpected("the build has answered another request"));
+        }
     };
     let exit = match &built.split {
         Some(split) => series::answer(&built, split, output, fix.as_ref(), console)?,

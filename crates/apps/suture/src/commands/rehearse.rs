@@ -8,13 +8,13 @@ use jiff::Timestamp;
 use serde::Serialize;
 use suture_agent::DataBoundary;
 use suture_builder::System;
-use suture_bundle::Facts;
 use suture_bundle::dossier::Dossier;
+use suture_bundle::{Contents, Facts};
 use suture_host::audit::act::{Act, content};
 use suture_host::listing::fixes;
 use suture_host::trust::{signing, statement_file};
 use suture_host::{Failure, builds, bundles, comparison, files, signer};
-use suture_rehearsal::{Delta, Settings, Setup, Summary};
+use suture_rehearsal::{Delta, Replaced, Settings, Setup, Summary};
 use suture_text::page::{INDENT, Look, Page, Tone, clean, listed};
 use suture_trust::{Digest, KeyId, Kind, Statement, Subject};
 
@@ -51,19 +51,14 @@ pub(super) fn run(args: &RehearseArgs, act: &Act, console: &Console) -> Result<E
     act.on(content("bundle", &bundle));
     bundles::require_sound(&args.file, &bundle)?;
     let (_, contents) = bundles::open(&args.file, &bundle)?;
-    bundles::require_deltas(
-        &args.file,
-        &contents,
-        "try both versions on a copy of the service, and sign that with `suture sign`",
-    )?;
     let (settings, settings_digest) = read_settings(&args.settings)?;
     // Report an unusable key or directory before the slow part.
     let signer = signer::named(args.signer.key.as_deref(), args.signer.agent.as_deref())?;
     let path = args.statements.clone().unwrap_or_else(|| statement_file::beside(&args.file));
     signer.as_ref().map_or(Ok(()), |_| files::check_directory_of(&path))?;
 
-    let mut summary = rehearse(args, &settings, &bundle, &contents.facts())?;
-    if !settings.has_snapshot() && modifies_data(contents.dossier) {
+    let mut summary = rehearse(args, &settings, &bundle, &contents)?;
+    if contents.update.is_none() && !settings.has_snapshot() && modifies_data(contents.dossier) {
         summary.warnings.insert(0, NO_SNAPSHOT.to_owned());
     }
     let passed = summary.passed;
@@ -115,14 +110,23 @@ fn rehearse(
     args: &RehearseArgs,
     settings: &Settings,
     bundle: &[u8],
-    facts: &[Facts],
+    contents: &Contents<'_>,
 ) -> Result<Summary, Failure> {
+    let (facts, update) = (&contents.facts(), contents.update.as_ref());
+    let unusable = || Failure::usage("the full update doesn't have the builds that it names");
+    let unpacked =
+        update.map(|bundled| suture_builder::update::builds(&bundled.update, &bundled.contents)).transpose();
+    let unpacked = unpacked.map_err(|why| unusable().why(&why))?.unwrap_or_default();
+    let replaced = update.iter().flat_map(|bundled| &bundled.update.builds).map(|build| {
+        Some(Replaced { id: &build.old, old: unpacked.get(&build.old)?, new: unpacked.get(&build.new)? })
+    });
+    let replaced = &replaced.collect::<Option<Vec<_>>>().ok_or_else(unusable)?;
     let fixed: BTreeMap<_, _> =
         args.fixed.iter().map(|path| read_fixed(path, facts)).collect::<Result<_, _>>()?;
     let deltas = facts.iter().map(|facts| Delta {
         id: &facts.id,
         build: &facts.old_build_id,
-        fixed: fixed.get(&facts.new_build_id).map(Vec::as_slice),
+        fixed: fixed.get(&facts.new_build_id).filter(|_| update.is_none()).map(Vec::as_slice),
     });
     let (deltas, fix) = (&deltas.collect::<Vec<_>>(), fixes::Fix::of(&args.file, bundle, None)?);
     let bases = args.bases.iter().map(|path| files::read_perhaps_bundle(path, "the base patch"));
@@ -146,6 +150,7 @@ fn rehearse(
         directory,
         bundle,
         deltas,
+        replaced,
         closes: &fix.vulnerabilities,
         bases: &bases,
         secrets: &secrets,

@@ -6,6 +6,7 @@ mod modules;
 mod old_state;
 mod preempted;
 mod refused;
+mod rewritten;
 mod stacked;
 mod state;
 

@@ -45,6 +45,9 @@ scenarios! {
     identify_upgraded
     join_groups
     people
+    restart_go
+    restart_jars
+    restart_packages
     sandboxed_crate
     scan_debian
     scan_imports
@@ -52,6 +55,7 @@ scenarios! {
     team_exposure
     team_proposal
     team_recipe
+    team_restart
 }
 
 #[test]

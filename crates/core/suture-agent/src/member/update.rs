@@ -42,6 +42,14 @@ pub(super) struct Restarts {
     pub(super) has_arrived: bool,
 }
 
+impl Service {
+    /// The service of a rule that says how it is updated.
+    pub fn of(rule: &PatchRule) -> Option<Self> {
+        let PatchRule { names, units, update, checks, startup, rescue, .. } = rule.clone();
+        Some(Self { names, units, update: update?, checks, startup, is_rescue: rescue })
+    }
+}
+
 impl AssignmentState {
     fn is_restarting(&self) -> bool {
         self.work.restarts.job.as_ref().is_some_and(|job| job.step != UpdateStep::Prepare)
@@ -68,18 +76,10 @@ impl View<'_> {
             let rule = rules.find(|rule| {
                 rule.scope() == scope && self.bundle().is_some_and(|own| rule.names_bundle(own))
             });
-            let update = rule.and_then(|rule| Some((rule, rule.update.clone()?)));
-            let (rule, update) = update.ok_or_else(|| {
+            let service = rule.and_then(Service::of).ok_or_else(|| {
                 format!("the node's settings have no [patch.update] in the [[patch]] with {scope}")
             })?;
-            Ok(Service {
-                names: rule.names.clone(),
-                units: rule.units.clone(),
-                update,
-                checks: rule.checks.clone(),
-                startup: rule.startup,
-                is_rescue: rule.rescue || self.assigned.rescue != Rescue::No,
-            })
+            Ok(Service { is_rescue: service.is_rescue || self.assigned.rescue != Rescue::No, ..service })
         };
         self.scopes().into_iter().map(service).collect()
     }

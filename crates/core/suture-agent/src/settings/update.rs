@@ -17,15 +17,23 @@ const RESTART_UNITS: &str = r#"systemctl reset-failed -- "$@"; exec systemctl re
 pub struct UpdateSettings {
     /// How the files are installed.
     pub installer: Installer,
-    /// The command that restarts the service, or starts it if it is down.
+    /// The command that restarts the service, or starts it if it is down. If empty, the units of its processes are restarted.
     pub restart: Vec<String>,
     /// The time limit for each: the wait for the package manager, the installation and the restart.
     pub timeout: Duration,
 }
 
+impl UpdateSettings {
+    /// The command that restarts these systemd units.
+    pub fn restart_of(units: &[String]) -> Vec<String> {
+        ["sh", "-c", RESTART_UNITS, "sh"].map(str::to_owned).into_iter().chain(units.to_vec()).collect()
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Preset {
+    Auto,
     Apt,
     File,
 }
@@ -51,6 +59,7 @@ impl UpdateTable {
             return Err("a command of the update is empty".to_owned());
         }
         let installer = match (preset, path, install) {
+            (Some(Preset::Auto), None, None) => Installer::Auto,
             (Some(Preset::Apt), None, None) => Installer::Apt,
             (Some(Preset::File), Some(path), None) if path.is_absolute() => Installer::File(path),
             (Some(Preset::File), _, None) => {
@@ -59,15 +68,13 @@ impl UpdateTable {
             (None, None, Some(words)) => Installer::Command(words),
             _ => {
                 return Err(
-                    "an update has `preset = \"apt\"`, `preset = \"file\"` with `path`, or `install`"
+                    "an update has `preset = \"auto\"`, `preset = \"apt\"`, `preset = \"file\"` with `path`, or `install`"
                         .to_owned(),
                 );
             }
         };
-        let of_units = || {
-            ["sh", "-c", RESTART_UNITS, "sh"].map(str::to_owned).into_iter().chain(units.to_vec()).collect()
-        };
-        let restart = restart.or_else(|| (!units.is_empty()).then(of_units));
+        let restart = restart.or_else(|| (!units.is_empty()).then(|| UpdateSettings::restart_of(units)));
+        let restart = restart.or_else(|| (installer == Installer::Auto).then(Vec::new));
         let restart = restart.ok_or("the update needs `restart`, or `units` in its [[patch]]")?;
         Ok(UpdateSettings { installer, restart, timeout: timeout.as_deref().map_or(Ok(TIMEOUT), duration)? })
     }

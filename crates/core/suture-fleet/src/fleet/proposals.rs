@@ -63,7 +63,14 @@ impl Fleet {
         let machine = &self.nodes.by_name[node];
         let is_needed = |proposal: &&Proposal| {
             let fix = proposal.bundle().and_then(|bundle| self.fixes.get(bundle));
+            // Another service may share some of the libraries in a full update.
+            let has_service = || {
+                machine
+                    .last_groups()
+                    .any(|group| proposal.builds.iter().all(|build| group.builds.contains(build)))
+            };
             !machine.node.labels.contains_key(&Proposal::label(&proposal.subject))
+                && (proposal.follows.is_none() || has_service())
                 && fix
                     .iter()
                     .flat_map(|fix| &fix.parts)
@@ -83,9 +90,11 @@ impl Fleet {
         let groups = self.nodes.by_name.values().flat_map(Machine::last_groups);
         let running: BTreeSet<_> = groups.flat_map(|group| &group.builds).collect();
         let listed = self.software.builds();
-        let (mut patched, mut summaries) = (BTreeSet::new(), Vec::new());
+        let (mut replaced, mut summaries) = ([BTreeSet::new(), BTreeSet::new()], Vec::new());
         for known in self.proposals.iter().rev() {
-            let Proposal { name, builds, progress, .. } = &known.proposal;
+            let Proposal { name, builds, progress, follows, .. } = &known.proposal;
+            // A full update and a live patch don't take each other's place.
+            let patched = &mut replaced[usize::from(follows.is_some())];
             let runs = || builds.iter().filter(|build| running.contains(build));
             let is_started =
                 self.find(name).is_ok_and(|at| self.rollouts[at].state().phase() != Phase::Planned);

@@ -227,6 +227,13 @@ impl<'d> Types<'d> {
                     }
                     continue;
                 }
+                (_, None, _) if is_required && pointer_has(pairs.new, after, name) => {
+                    unseen(
+                        self,
+                        "now belongs only to its pointer, but a value in an interface keeps the old one",
+                    );
+                    continue;
+                }
                 (_, None, _) => "is gone",
             };
             if is_required {
@@ -248,6 +255,13 @@ impl<'d> Types<'d> {
             }
         }
     }
+}
+
+fn pointer_has(program: &Program<'_, '_>, value: &Descriptor<'_, '_>, method: &[u8]) -> bool {
+    let mut pointers =
+        value.symbol.references.iter().filter(|reference| reference.offset as usize == POINTER);
+    pointers
+        .any(|pointer| Descriptor::of(program, pointer.target).methods().iter().any(|own| own.name == method))
 }
 
 /// A type that is declared in a function is known by a number, which the compiler counts in its package.

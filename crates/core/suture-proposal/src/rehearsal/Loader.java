@@ -1,21 +1,25 @@
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.jar.JarEntry;
 import java.util.jar.JarFile;
 
-/** Links each class of a jar, and does so again for each connection. A class that the verifier refuses ends it. */
+/** Links each class of some jars, and does so again for each connection. A class that the verifier refuses ends it. */
 final class Loader {
     private Loader() {}
 
     public static void main(String[] arguments) throws IOException {
-        try (JarFile jar = new JarFile(arguments[0])) {
-            link(jar);
-            try (ServerSocket port = new ServerSocket(8080, 64, InetAddress.getLoopbackAddress())) {
-                while (true) {
-                    port.accept().close();
-                    link(jar);
-                }
+        List<JarFile> jars = new ArrayList<>();
+        for (String path : arguments) {
+            jars.add(new JarFile(path));
+        }
+        jars.forEach(Loader::link);
+        try (ServerSocket port = new ServerSocket(8080, 64, InetAddress.getLoopbackAddress())) {
+            while (true) {
+                port.accept().close();
+                jars.forEach(Loader::link);
             }
         }
     }

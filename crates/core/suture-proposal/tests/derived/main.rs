@@ -3,5 +3,6 @@
 mod advisories;
 mod daemons;
 mod files;
+mod restart;
 mod stored;
 mod versions;

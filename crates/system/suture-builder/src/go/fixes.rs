@@ -103,6 +103,10 @@ impl Ports for GoFixes<'_> {
         }
     }
 
+    fn builds(&mut self) -> Option<&mut Builds> {
+        self.builds.as_mut()
+    }
+
     fn options(&self, change: usize) -> &[String] {
         &self.candidates[change].options
     }

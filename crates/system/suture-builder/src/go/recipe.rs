@@ -22,15 +22,19 @@ const VARIABLES: [&str; 9] = [
     "GOOS",
 ];
 const FLAGS: [&str; 6] = ["-asmflags", "-buildmode", "-gcflags", "-ldflags", "-tags", "-trimpath"];
+/// The package of a program that was built from a list of files.
+const FROM_FILES: &str = "command-line-arguments";
 /// The first line of a written `go.mod`.
-const MODULE: &str = "module twin\n";
+pub(super) const MODULE: &str = "module twin\n";
 
 /// How a Go program was built.
 #[derive(Debug, Clone, Copy)]
 pub struct Recipe<'d> {
     pub(super) info: GoBuildInfo<'d>,
     /// The linker's options for what the file lacks. In older versions, they move its tables.
-    stripping: Option<&'static str>,
+    stripping: [Option<&'static str>; 2],
+    /// The runtime's table of functions, which has the names of the source files.
+    table: &'d [u8],
 }
 
 impl<'d> Recipe<'d> {
@@ -42,12 +46,18 @@ impl<'d> Recipe<'d> {
             (false, _) => Some("-s -w"),
             (true, has_types) => (!has_types).then_some("-w"),
         };
+        let stripping = [stripping, (!has(&[".note.go.buildid"])).then_some("-buildid=")];
         let is_module = |info: &GoBuildInfo<'_>| {
-            info.package().is_some_and(super::modules::is_path) && !info.module_versions().is_empty()
+            info.package() == Some(FROM_FILES)
+                || info.package().is_some_and(super::modules::is_path) && !info.module_versions().is_empty()
         };
         Ok(Self {
             info: GoBuildInfo::of_build(&build).filter(is_module).ok_or(GoError::NoRecord)?,
             stripping,
+            table: [".gopclntab", ".data.rel.ro.gopclntab"]
+                .iter()
+                .find_map(|name| build.section(name))
+                .map_or(&[], |section| section.data),
         })
     }
 
@@ -59,7 +69,7 @@ impl<'d> Recipe<'d> {
             .package()
             .unwrap_or_default()
             .rsplit('/')
-            .find(|part| !is_major(part))
+            .find(|part| !is_major(part) && *part != FROM_FILES)
             .unwrap_or("program")
             .into()
     }
@@ -91,20 +101,77 @@ impl<'d> Recipe<'d> {
             let quote = if value.contains('"') { '\'' } else { '"' };
             format!("-X {quote}{name}={value}{quote}")
         });
-        let options: Vec<_> = self.stripping.map(str::to_owned).into_iter().chain(stamps).collect();
+        let options: Vec<_> = self.stripping.into_iter().flatten().map(str::to_owned).chain(stamps).collect();
         let is_unrecorded =
             self.info.setting("-trimpath").is_some() && self.info.setting("-ldflags").is_none();
         let unrecorded = (is_unrecorded && !options.is_empty()).then(|| ("-ldflags", options.join(" ")));
         words.extend(unrecorded.clone().map(word));
-        let [artifact, package] =
-            [&self.artifact().to_string_lossy(), self.info.package().unwrap_or_default()]
-                .map(plain_or_quoted);
-        let command = format!("{} -o {artifact} {package}", words.join(" "));
+        let artifact = plain_or_quoted(&self.artifact().to_string_lossy());
+        let command = format!("{} -o {artifact} {}", words.join(" "), self.quoted_arguments());
         let mut recorded = settings(&VARIABLES).chain(settings(&FLAGS)).chain([toolchain]).chain(unrecorded);
         match recorded.find(|(name, value)| !super::flags::is_allowed(name, value)) {
             Some((name, _)) => Err(GoError::DoubtfulSetting { name: name.to_owned(), command }.into()),
             None => Ok(command),
         }
+    }
+
+    /// The variables that select the toolchain and the files of a package.
+    pub(super) fn variables(&self) -> Result<Vec<String>, BuildError> {
+        let recorded =
+            self.info.settings().filter(|(name, _)| VARIABLES.contains(name) && !name.ends_with("FLAGS"));
+        let word = |(name, value)| super::flags::is_allowed(name, value).then(|| format!("{name}={value}"));
+        Ok(recorded
+            .chain([("GOTOOLCHAIN", self.info.toolchain())])
+            .map(word)
+            .collect::<Option<_>>()
+            .ok_or(GoError::NoRecord)?)
+    }
+
+    /// The source files that have code, in the order of the linker.
+    fn files(&self) -> impl Iterator<Item = &'d str> {
+        self.table.split(|byte| *byte == 0).filter(|name| name.ends_with(b".go")).flat_map(str::from_utf8)
+    }
+
+    /// Whether it was built from a list of files, and so has no main module.
+    pub(super) fn is_from_files(&self) -> bool {
+        self.info.package() == Some(FROM_FILES)
+    }
+
+    /// The main package, or the files that were named in its place. Those are linked last.
+    pub(super) fn arguments(&self) -> Vec<String> {
+        if !self.is_from_files() {
+            return Vec::from_iter(self.info.package().map(str::to_owned));
+        }
+        let files: Vec<_> = self.files().filter_map(|file| file.rsplit_once('/')).collect();
+        let directory = files
+            .iter()
+            .find(|(directory, _)| *directory == ".")
+            .or(files.last())
+            .map(|(directory, _)| directory);
+        files
+            .iter()
+            .filter(|(other, _)| Some(other) == directory)
+            .map(|(_, name)| format!("./{name}"))
+            .collect()
+    }
+
+    fn quoted_arguments(&self) -> String {
+        self.arguments().iter().map(|word| plain_or_quoted(word)).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The path of the main module's `tree` in a build without `-trimpath`.
+    pub(crate) fn directory(&self, tree: &Path) -> Option<PathBuf> {
+        let package = if self.is_from_files() {
+            ""
+        } else {
+            self.info.package()?.strip_prefix(self.info.module_versions().first()?.0.path)?
+        };
+        let main = self.files().filter_map(|file| {
+            let (directory, name) =
+                file.rsplit_once('/').filter(|_| file.starts_with('/') && !file.contains("@v"))?;
+            directory.strip_suffix(package).filter(|_| tree.join(format!(".{package}/{name}")).is_file())
+        });
+        main.last().map(PathBuf::from)
     }
 
     /// The command that downloads the modules of the program. It compiles nothing.
@@ -113,7 +180,7 @@ impl<'d> Recipe<'d> {
             self.info.setting(name).filter(|value| super::flags::is_allowed(name, value)).unwrap_or_default()
         });
         let (work, mode) = if has_own_tree { ("", "") } else { ("GOWORK=off", "-mod=mod") };
-        let package = plain_or_quoted(self.info.package().unwrap_or_default());
+        let package = self.quoted_arguments();
         format!("{work} CGO_ENABLED={cgo} go list -deps -buildvcs=false {mode} -tags={tags} {package}")
     }
 
@@ -129,6 +196,11 @@ impl<'d> Recipe<'d> {
 
     /// Writes a module that requires each module of the program, in its version and with its digest.
     pub fn write_tree(&self, directory: &Path) -> Result<(), BuildError> {
+        if self.is_from_files() {
+            return Err(
+                GoError::FromDirectory { module: "its main package".to_owned(), revision: None }.into()
+            );
+        }
         let (mut requirements, mut sums) = (self.language(), String::new());
         for (module, replacement) in self.info.module_versions() {
             let used = replacement.unwrap_or(module);
@@ -193,7 +265,8 @@ mod tests {
     fn command(lines: &str) -> Result<String, String> {
         let recipe = Recipe {
             info: GoBuildInfo { version: "go1.22.1 X:arenas", modules: &format!("{HEAD}{lines}") },
-            stripping: None,
+            stripping: [None; 2],
+            table: &[],
         };
         recipe.command(true).map_err(|error| error.to_string())
     }

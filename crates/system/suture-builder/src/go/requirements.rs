@@ -20,7 +20,8 @@ const READ_TIMEOUT: Duration = Duration::from_mins(5);
 /// A `go.mod`, as `go mod edit -json` prints it.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct GoMod {
+pub(super) struct GoMod {
+    go: Option<String>,
     require: Option<Vec<Module>>,
     replace: Option<Vec<Replace>>,
     #[serde(alias = "Godebug")]
@@ -43,7 +44,7 @@ struct Replace {
 }
 
 impl GoMod {
-    fn of(module: &str, version: &str) -> Result<Self, BuildError> {
+    pub(super) fn of(module: &str, version: &str) -> Result<Self, BuildError> {
         let file = fetch(module, version)?.join("go.mod");
         if !file.exists() {
             return Ok(Self::default());
@@ -58,6 +59,31 @@ impl GoMod {
             .and_then(Run::succeed)
             .map_err(|why| failed(format!("`go` {why}")))?;
         Ok(serde_json::from_slice(&run.stdout.bytes()).map_err(|why| failed(why.to_string()))?)
+    }
+
+    /// The lines that Go honours only in a main module, for one that builds this release with Go 1.`toolchain`.
+    pub(super) fn main_lines(&self, toolchain: u64) -> Vec<String> {
+        let language = super::versions::minor(self.go.as_deref().unwrap_or_default()).max(20);
+        let stated = self
+            .go_debug
+            .iter()
+            .flatten()
+            .filter_map(|pair| Some((pair.get("Key")?.as_str(), pair.get("Value")?.clone())));
+        let settings: BTreeMap<_, _> =
+            [("default", format!("go1.{language}"))].into_iter().chain(stated).collect();
+        let settings =
+            settings.iter().filter(|_| toolchain >= 23).map(|(key, value)| format!("godebug {key}={value}"));
+        let published = self.replace.iter().flatten().filter(|replace| !replace.new.version.is_empty());
+        settings
+            .chain(published.map(|Replace { old, new }| {
+                format!("replace {:?} {} => {:?} {:?}", old.path, old.version, new.path, new.version)
+            }))
+            .collect()
+    }
+
+    /// The first version of Go that builds it.
+    pub(super) fn language(&self) -> Option<semver::Version> {
+        super::modules::number(STANDARD, self.go.as_ref()?).ok()
     }
 
     fn replacements(&self, module: &str) -> Vec<&Replace> {
@@ -97,7 +123,7 @@ impl Recipe<'_> {
             let used = linked.iter().map(|(required, replacement)| replacement.unwrap_or(*required));
             used.enumerate()
                 .find(|(_, used)| used.path == module && is_path(used.version))
-                .map(|(at, used)| (at == 0, used.version))
+                .map(|(at, used)| (at == 0 && !self.is_from_files(), used.version))
         };
         let is_whole = |change: &ModuleChange| {
             change.from.is_none() && change.module != STANDARD && running(&change.module).is_some()

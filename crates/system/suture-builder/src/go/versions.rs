@@ -131,7 +131,7 @@ impl Recipe<'_> {
         let (required, used) = (all[at].0, all[at].1.unwrap_or(all[at].0));
         let version = Some(used.version).filter(|version| used.path == module && is_path(version));
         Ok(match source {
-            Some(_) if at == 0 => (version, PathBuf::new()),
+            Some(_) if at == 0 && !self.is_from_files() => (version, PathBuf::new()),
             Some(source) if source.join("vendor/modules.txt").exists() => {
                 (version, Path::new("vendor").join(required.path))
             }

@@ -10,6 +10,7 @@ mod database;
 mod offers;
 mod owners;
 mod quilt;
+pub(super) mod release;
 mod source;
 mod system;
 mod toolchain;

@@ -3,6 +3,7 @@
 pub(super) mod fixes;
 mod javac;
 pub(super) mod rebuild;
+pub(super) mod release;
 mod sources;
 
 use std::collections::BTreeSet;

@@ -15,7 +15,7 @@ use crate::error::{BuildError, GoError, PortError};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Complaint {
     place: Place,
-    why: String,
+    pub(crate) why: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

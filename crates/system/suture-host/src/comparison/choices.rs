@@ -6,6 +6,8 @@ const DATA: &str = "--data";
 const TYPE: &str = "--type";
 const VALUE: &str = "--value";
 const CLASS: &str = "--class";
+/// No option: the record says that Suture has rewritten the fix, and by which rules.
+const REWRITE: &str = "--rewrite 1";
 const IGNORE: &str = "--ignore-symbol";
 
 /// What the author says about a change that would be refused otherwise.
@@ -19,8 +21,10 @@ pub struct Choices {
     pub ignore_symbol: Vec<String>,
     /// The only classes to take from a jar.
     pub classes: Vec<String>,
-    /// Each new field of a class, with its value in live objects.
+    /// Each new field with its value in live objects.
     pub values: Vec<(String, String)>,
+    /// If the fix of a Go program has been rewritten, the notes about that.
+    pub rewrite: Option<Vec<String>>,
 }
 
 impl Choices {
@@ -34,6 +38,7 @@ impl Choices {
         let values = self.values.iter().map(|(field, value)| format!("{VALUE} {field}={value}"));
         let mut choices: Vec<String> =
             data.chain(types).chain(ignored).chain(classes).chain(values).collect();
+        choices.extend(self.rewrite.as_ref().map(|_| REWRITE.to_owned()));
         choices.sort();
         choices.dedup();
         choices
@@ -43,7 +48,7 @@ impl Choices {
     pub fn read(choices: &[String]) -> Result<Self, String> {
         let (mut data, mut types, mut ignore_symbol, mut classes, mut values) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        for choice in choices {
+        for choice in choices.iter().filter(|choice| *choice != REWRITE) {
             match choice.split_once(' ') {
                 Some((DATA, value)) => data.push(value.parse()?),
                 Some((TYPE, value)) => types.push(value.parse()?),
@@ -53,7 +58,24 @@ impl Choices {
                 _ => return Err(format!("`{}` is not a choice that is known", choice.escape_debug())),
             }
         }
-        Ok(Self { data, types, ignore_symbol, classes, values })
+        Ok(Self {
+            data,
+            types,
+            ignore_symbol,
+            classes,
+            values,
+            rewrite: choices.iter().any(|choice| choice == REWRITE).then(Vec::new),
+        })
+    }
+
+    /// Those that the rewrite of a Go fix needs.
+    pub fn decisions(&self) -> suture_builder::Decisions {
+        let compatible =
+            self.types.iter().filter(|choice| choice.compatible.is_some()).map(|choice| choice.name.clone());
+        suture_builder::Decisions {
+            values: self.values.iter().cloned().collect(),
+            compatible: compatible.collect(),
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod dpkg;
 mod file;
+mod location;
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -13,6 +14,11 @@ use suture_bundle::update::{Packaging, Side, Update};
 use suture_bundle::{Bundle, BundledUpdate, Contents};
 use suture_os::command::{self, Leftovers};
 use suture_patch::Installer;
+
+use self::file::Place;
+pub use self::location::{Location, units};
+
+const MARK: &str = "begun";
 
 /// What is on the disk of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,47 +84,79 @@ impl<'a> Installation<'a> {
         self.directory.join(side.name()).join(format!("{}{ending}", self.update().files[index].name))
     }
 
-    /// Says why the new version couldn't be installed, or taken back afterwards.
-    pub fn check(&self, installer: &Installer, timeout: Duration) -> Result<(), String> {
-        if let Installed::Other(what) = self.installed(installer)? {
-            return Err(format!("{what}, so the update has no way back to it"));
-        }
-        match installer {
-            Installer::Apt => dpkg::check(self, timeout),
-            Installer::File(path) => file::check(path, self.update().files[0].new.bytes),
-            Installer::Command(_) => Ok(()),
-        }
-    }
-
-    /// Looks at the disk.
-    pub fn installed(&self, installer: &Installer) -> Result<Installed, String> {
+    /// The files that an installer replaces. A package manager or a command has none.
+    fn places(&self, installer: &Installer, location: &Location) -> Result<Vec<Place<'_>>, String> {
         match (installer, self.update().packaging) {
-            (Installer::Apt, Packaging::Deb) => dpkg::installed(self.update()),
-            (Installer::File(path), Packaging::File) => file::installed(path, &self.update().files[0]),
-            (Installer::Command(_), _) => Ok(Installed::Unknown),
-            (Installer::Apt, Packaging::File) => {
-                Err("the update is a file, and the node has the preset `apt`".to_owned())
+            (Installer::Apt | Installer::Auto, Packaging::Deb) | (Installer::Command(_), _) => Ok(Vec::new()),
+            (Installer::Auto, _) if location.files.is_empty() => {
+                Err("the node has no record of where the service has its files".to_owned())
             }
-            (Installer::File(_), Packaging::Deb) => {
+            (Installer::Auto, _) => {
+                location.files.iter().map(|(index, path)| Place::open(self.update(), *index, path)).collect()
+            }
+            (Installer::File(path), Packaging::File) => {
+                let path = path
+                    .canonicalize()
+                    .map_err(|error| format!("`{}` can't be read: {error}", path.display()))?;
+                Ok(vec![Place::open(self.update(), 0, &path)?])
+            }
+            (_, Packaging::Jars) => Err("the update has jars, which need the preset `auto`".to_owned()),
+            (_, Packaging::File) => Err("the update is a file, and the node has the preset `apt`".to_owned()),
+            (_, Packaging::Deb) => {
                 Err("the update has packages, and the node has the preset `file`".to_owned())
             }
         }
     }
 
+    fn uses_dpkg(&self, installer: &Installer) -> bool {
+        matches!(installer, Installer::Apt | Installer::Auto) && self.update().packaging == Packaging::Deb
+    }
+
+    /// Says why the new version couldn't be installed, or taken back afterwards.
+    pub fn check(&self, installer: &Installer, location: &Location, timeout: Duration) -> Result<(), String> {
+        if let Installed::Other(what) = self.installed(installer, location)? {
+            return Err(format!("{what}, so the update has no way back to it"));
+        }
+        self.places(installer, location)?.iter().try_for_each(Place::check)?;
+        if self.uses_dpkg(installer) { dpkg::check(self, timeout) } else { Ok(()) }
+    }
+
+    /// Looks at the disk.
+    pub fn installed(&self, installer: &Installer, location: &Location) -> Result<Installed, String> {
+        if self.uses_dpkg(installer) {
+            return dpkg::installed(self.update());
+        }
+        self.places(installer, location)?.iter().try_fold(Installed::Unknown, |all, place| {
+            Ok(match (all, place.installed()?) {
+                (Installed::Unknown, one)
+                | (one @ Installed::Other(_), _)
+                | (_, one @ Installed::Other(_)) => one,
+                (all, one) if all == one => all,
+                _ => Installed::Between,
+            })
+        })
+    }
+
     /// Waits until no package manager is at work.
-    pub fn await_turn(installer: &Installer, timeout: Duration) -> Result<(), String> {
-        if *installer == Installer::Apt { dpkg::await_locks(timeout) } else { Ok(()) }
+    pub fn await_turn(&self, installer: &Installer, timeout: Duration) -> Result<(), String> {
+        if self.uses_dpkg(installer) { dpkg::await_locks(timeout) } else { Ok(()) }
     }
 
     /// Installs a version that has been staged. The scripts of a package may restart its service.
-    pub fn install(&self, installer: &Installer, side: Side, timeout: Duration) -> Result<(), String> {
+    pub fn install(
+        &self,
+        installer: &Installer,
+        location: &Location,
+        side: Side,
+        timeout: Duration,
+    ) -> Result<(), String> {
         match installer {
-            Installer::Apt => dpkg::install(self, side, timeout),
-            Installer::File(path) => {
-                file::install(path, &self.staged(0, side), &self.update().files[0], side)
-                    .map_err(|error| format!("`{}` can't be replaced: {error}", path.display()))
-            }
             Installer::Command(words) => self.run("install", words, side, timeout),
+            _ if self.uses_dpkg(installer) => dpkg::install(self, side, timeout),
+            _ => self
+                .places(installer, location)?
+                .iter()
+                .try_for_each(|place| place.install(&self.staged(place.index, side), side)),
         }
     }
 
@@ -134,12 +172,12 @@ impl<'a> Installation<'a> {
     }
 
     fn mark(&self) -> PathBuf {
-        self.directory.join("begun")
+        self.directory.join(MARK)
     }
 
     /// Whether the new version may have been installed since the old one last ran.
     pub fn has_begun(&self) -> bool {
-        crate::files::may_exist(&self.mark())
+        has_begun(&self.directory)
     }
 
     /// Notes that, before it happens.
@@ -152,6 +190,11 @@ impl<'a> Installation<'a> {
         // If the mark stays, the next installation only skips its first checks.
         let _ = fs::remove_file(self.mark());
     }
+}
+
+/// [`Installation::has_begun`] for the update with this directory.
+pub fn has_begun(directory: &Path) -> bool {
+    crate::files::may_exist(&directory.join(MARK))
 }
 
 fn unwritable(path: &Path, error: &std::io::Error) -> String {

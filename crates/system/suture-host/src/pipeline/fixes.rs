@@ -6,7 +6,7 @@ use std::path::Path;
 use suture_builder::{Complaint, FixState, Pair, Ports, Trial};
 use suture_proposal::update::Fate;
 
-use super::{Built, Observer, Outcome, Ported, compare, obstacles};
+use super::{Built, Observer, Outcome, Ported, obstacles, rewrite};
 use crate::Failure;
 use crate::builds::failure;
 use crate::comparison::{Choices, Compared, Settings};
@@ -75,8 +75,13 @@ impl Trials<'_> {
             Ok(Trial::Failed(complaints)) => return Ok(Trial::Failed(complaints)),
             Err(error) => return Err(failure(&error)),
         };
-        let compared =
-            compare(self.artifact, &pair, &Settings { choices, ..self.settings.clone() }, self.observer)?;
+        let (compared, pair) = rewrite::compare(
+            self.artifact,
+            pair,
+            self.fixes.builds(),
+            &Settings { choices, ..self.settings.clone() },
+            self.observer,
+        )?;
         let complaints = [Complaint::of_report(&compared.report), self.old_state(&pair, &compared)].concat();
         Ok(match compared.delta {
             _ if !complaints.is_empty() => Trial::Failed(complaints),

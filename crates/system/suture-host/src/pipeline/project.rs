@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 
 use suture_builder::series::Series;
 use suture_builder::{
-    BuildError, Builds, Coverage, GoError, GoFixes, ModuleChange, ModuleFix, Order, Recipe,
+    BuildError, Builds, Coverage, GoError, GoFixes, ModuleChange, ModuleFix, Order, Pair, Recipe,
 };
 
 use super::fixes::Trials;
 use super::series::Job;
-use super::{Built, Observer, Outcome, Project, ProjectFix, Request, single_patch, stages, unsplit};
+use super::{Built, Observer, Outcome, Project, ProjectFix, Request, single_patch, stages};
 use crate::Failure;
 use crate::builds::{Tree, failure, place_of_build, running};
 use crate::comparison::{PROJECT_FILE, Settings};
@@ -64,10 +64,11 @@ pub(super) fn run(
             fix.iter().try_for_each(|fix| observer.module_fix(&fix.diff))?;
             let built = fix.and_then(|fix| {
                 let on_stage = &mut stages(observer);
-                Ok((Builds::start_sandboxed(order, &fix.diff, on_stage)?.with(&fix.diff, on_stage)?, fix))
+                let mut builds = Builds::start_sandboxed(order, &fix.diff, on_stage)?;
+                Ok((builds.with(&fix.diff, on_stage)?, builds, fix))
             });
             let unchanged = Outcome::Unchanged(artifact.clone(), Coverage::default());
-            let (pair, mut fix) = match built {
+            let (pair, builds, mut fix) = match built {
                 Err(BuildError::SameArtifact { .. }) if request.if_changed => return Ok(unchanged),
                 Err(BuildError::Go(GoError::Unchanged { .. })) if request.if_changed && only.is_empty() => {
                     return Ok(unchanged);
@@ -75,13 +76,13 @@ pub(super) fn run(
                 built => built.map_err(failed)?,
             };
             fix.add_newly_linked(&pair.old, &pair.new).map_err(failed)?;
-            let built = unsplit(artifact, &pair, settings, observer)?;
+            let built = unsplit(artifact, (builds, pair), settings, observer)?;
             return Ok(Built { fix: Some(fix.diff), raised: fix.raised, ..built }.into());
         }
         ProjectFix::Patches(paths) => {
             if let Some(patch) = single_patch(paths) {
-                let pair = suture_builder::build(Order { patch, ..order }, &mut stages(observer));
-                return unsplit(artifact, &pair.map_err(failed)?, settings, observer).map(Outcome::from);
+                let pair = Builds::both(Order { patch, ..order }, &mut stages(observer));
+                return unsplit(artifact, pair.map_err(failed)?, settings, observer).map(Outcome::from);
             }
             Series::of_files(source, paths)
         }
@@ -94,6 +95,19 @@ pub(super) fn run(
     Job { series, artifact, settings }
         .run(pair, Some(whole), &mut |fix| builds.with(fix, &mut |_| ()), observer)
         .map(Outcome::from)
+}
+
+fn unsplit(
+    artifact: &Path,
+    (builds, pair): (Builds, Pair),
+    settings: &Settings,
+    observer: &mut dyn Observer,
+) -> Result<Built, Failure> {
+    // The builds catch signals for as long as they are kept.
+    let mut builds = Recipe::of(&pair.old).is_ok().then_some(builds);
+    observer.builds(&pair)?;
+    let (compared, pair) = super::rewrite::compare(artifact, pair, builds.as_mut(), settings, observer)?;
+    builds.map_or(Ok(()), |_| observer.builds(&pair)).map(|()| Built::new(compared))
 }
 
 fn module_fix(

@@ -21,13 +21,15 @@ pub struct Request {
     pub if_changed: bool,
 }
 
-/// The two kinds of program.
+/// What is built.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Subject {
     /// It is built from a source tree, or from the record in a Go program.
     Project(Project),
     /// It was published by a distribution or in a Maven repository.
     Package(Package),
+    /// A full update, which needs no comparison.
+    Release(suture_builder::update::release::Order),
 }
 
 /// A program outside the distribution. A running Go program supplies the values that are missing.

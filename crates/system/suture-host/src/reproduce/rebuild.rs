@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::path::Path;
 
-use suture_builder::{Order as BuildOrder, Origins, Pair, Record, Release, Stage};
+use suture_builder::{Builds, Order as BuildOrder, Origins, Pair, Record, Release, Stage};
 use suture_bundle::BundledDelta;
 use suture_bundle::dossier::Origin;
 use suture_delta::format::{self, DeltaId};
@@ -36,7 +36,7 @@ pub(super) fn rebuild(
     let Order { origin: recorded, deltas, .. } = order;
     // Report missing inputs of the comparison before the two slow builds.
     let options = deltas.iter().map(|(delta, recorded)| options(delta, recorded, request, bundled));
-    let options = options.collect::<Result<Vec<_>, _>>()?;
+    let mut options = options.collect::<Result<Vec<_>, _>>()?;
     let (jars, built);
     let (pair, path) = if Release::is_recorded(&recorded.command) {
         let release = Release::recorded(&recorded.command, Path::new(&recorded.artifact));
@@ -52,7 +52,10 @@ pub(super) fn rebuild(
     } else {
         on_step(Step::Running(&recorded.command));
         built = build(order, request, &mut |stage| on_step(Step::Building(stage)))?;
-        (&built, Path::new(&recorded.artifact))
+        for options in &mut options {
+            options.notes.clone_from(&built.1);
+        }
+        (&built.0, Path::new(&recorded.artifact))
     };
     let record = Record {
         builds: pair.provenance.clone(),
@@ -74,7 +77,12 @@ pub(super) fn rebuild(
     Ok(Built { origin, outcomes })
 }
 
-fn build(order: &Order<'_>, request: &Request<'_>, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, Failure> {
+/// Also returns the notes of a rewrite.
+fn build(
+    order: &Order<'_>,
+    request: &Request<'_>,
+    on_stage: &mut dyn FnMut(Stage),
+) -> Result<(Pair, Vec<String>), Failure> {
     let origin = &order.origin;
     let written = tempfile::NamedTempFile::new()
         .and_then(|mut file| file.write_all(&order.patch).and_then(|()| file.flush()).map(|()| file));
@@ -93,7 +101,14 @@ fn build(order: &Order<'_>, request: &Request<'_>, on_stage: &mut dyn FnMut(Stag
         flags: Some(&origin.flags),
         running: running.as_deref(),
     };
-    suture_builder::build(order, on_stage).map_err(|error| builds::failure(&error))
+    let (mut both, pair) = Builds::both(order, on_stage).map_err(|error| builds::failure(&error))?;
+    let choices = Choices::read(&origin.choices).ok().filter(|choices| choices.rewrite.is_some());
+    let rewritten = choices
+        .map(|choices| both.rewrite(&choices.decisions()))
+        .transpose()
+        .map_err(|error| builds::failure(&error))?
+        .unwrap_or_default();
+    Ok((rewritten.pair.unwrap_or(pair), rewritten.notes))
 }
 
 /// Restores the author's comparison options.

@@ -1,9 +1,10 @@
 //! `suture approve`.
 
 use serde_json::json;
-use suture_fleet_api::proposal::{Basis, ReviewPage};
+use suture_fleet_api::proposal::Basis;
 use suture_host::Failure;
 use suture_text::page::{INDENT, Look, Page, Tone, clean, paint};
+use suture_workflow::team::approve::Review;
 use suture_workflow::team::{Login, Member};
 
 use super::BUILD_TIME;
@@ -16,14 +17,23 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
     let (supply, member) = (super::places(&args.places)?, Member::connect(Login::own()?, console)?);
     let Some(word) = &args.name else { return list(&member, console) };
     let review = member.review(word.trim())?;
-    let name = &review.name;
-    let answer = |outcome: &str, text: String| {
+    let (name, followers) =
+        (&review.name, if args.refuse.is_none() { review.followers()? } else { Vec::new() });
+    let all = || [&review].into_iter().chain(&followers);
+    let pages = || all().map(|one| text(one, &console.look())).collect::<Vec<_>>().join("\n");
+    let answer = |outcome: &str, text: String, approved: &[&String]| {
+        let restarts: Vec<_> = followers.iter().map(|one| json!({ "name": one.name, "page": one.page, "approved": approved.contains(&&one.name) })).collect();
         console
-            .answer(&document(json!({ "name": name, "outcome": outcome, "page": review.page })), |_| text)
+            .answer(
+                &document(
+                    json!({ "name": name, "outcome": outcome, "page": review.page, "restarts": restarts }),
+                ),
+                |_| text,
+            )
             .map(|()| Exit::Done)
     };
     if args.dry_run {
-        return answer("shown", text(&review.page, &console.look()));
+        return answer("shown", pages(), &[]);
     }
     if let Some(reason) = &args.refuse {
         review.refuse(reason)?;
@@ -32,11 +42,12 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
             format!(
                 "{name} is refused, and no node will take it. A patch that runs stays until `suture rollout rollback`.\n"
             ),
+            &[],
         );
     }
     review.require_second_person()?;
     if !console.is_json() {
-        console.print(&text(&review.page, &console.look()))?;
+        console.print(&pages())?;
     }
     let mut reason = args.reason.clone();
     if reason.is_none() && review.needs_reason()? {
@@ -57,15 +68,42 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
         console.note("nothing was signed");
         return Ok(Exit::PolicyRefused);
     }
-    let state = review
-        .approve(reason.as_deref(), &supply)?
-        .map_or("has started".to_owned(), |state| format!("is {}", state.words()));
-    answer(
-        "approved",
-        format!(
-            "Your build gives the same patch, and the rollout {state}. Follow it with:\n  suture rollout watch {name}\n"
+    let state = review.approve(reason.as_deref(), None, &supply)?;
+    let mut said = vec![match state {
+        None if review.is_restart() => restart_time(&review),
+        _ => format!(
+            "Your build gives the same patch, and the rollout {}. Follow it with:\n  suture rollout watch {name}\n",
+            state.map_or("has started".to_owned(), |state| format!("is {}", state.words()))
         ),
-    )
+    }];
+    let mut approved = Vec::new();
+    for follower in &followers {
+        // The patch is under way, whatever becomes of the restart.
+        match follower
+            .require_second_person()
+            .and_then(|()| follower.approve(reason.as_deref(), Some(name), &supply))
+        {
+            Ok(_) => {
+                said.push(restart_time(follower));
+                approved.push(&follower.name);
+            }
+            Err(failure) => console.note(&format!(
+                "the restart still waits for `suture approve {}`: {}",
+                follower.name,
+                failure.in_one_line()
+            )),
+        }
+    }
+    answer("approved", said.concat(), &approved)
+}
+
+fn restart_time(review: &Review<'_>) -> String {
+    let (when, verb) = if review.starts_by_itself() {
+        ("It runs in the windows of its plan. Follow it with", "watch")
+    } else {
+        ("Its plan has no window, so start it when the time is right", "start")
+    };
+    format!("The restart is approved. {when}:\n  suture rollout {verb} {}\n", review.name)
 }
 
 fn list(member: &Member<'_>, console: &Console) -> Result<Exit, Failure> {
@@ -85,17 +123,24 @@ fn list(member: &Member<'_>, console: &Console) -> Result<Exit, Failure> {
 }
 
 /// The diff comes first, so that the rest is still on the screen at the question.
-fn text(review: &ReviewPage, look: &Look) -> String {
+fn text(review: &Review<'_>, look: &Look) -> String {
+    let without_diff = match (review.is_restart(), review.starts_by_itself()) {
+        (false, _) => {
+            "The proposal shows none. Only a patch of two published jars can be approved without it."
+        }
+        (true, true) => {
+            "It installs published releases, and RESTARTS the service in the windows of its plan."
+        }
+        (true, false) => {
+            "It installs published releases, and RESTARTS the service after `suture rollout start`."
+        }
+    };
+    let review = &review.page;
     let mut page = Page::new(*look);
     page.heading(&clean(&review.title));
     page.heading("Source change");
     if review.diff.is_empty() {
-        page.prose(
-            INDENT,
-            "",
-            Tone::Plain,
-            "The proposal shows none. Only a patch of two published jars can be approved without it.",
-        );
+        page.prose(INDENT, "", Tone::Plain, without_diff);
     }
     for line in review.diff.lines() {
         let tone = match line.chars().next() {

@@ -4,7 +4,7 @@ use serde_json::json;
 use suture_host::Failure;
 use suture_proposal::update::Fate;
 use suture_text::page::{Look, Page, Tone, clean, counted, listed};
-use suture_workflow::fix::{self, Finding, Request, Survey};
+use suture_workflow::fix::{self, Finding, Request, Restart, RestartState, Survey};
 
 use super::{BUILD_TIME, verdicts};
 use crate::args::short_way::FixArgs;
@@ -15,10 +15,11 @@ use crate::exit::Exit;
 pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
     let target = args.target.as_deref().map(str::trim);
     if args.undo {
-        let titles = fix::undo(target, args.dry_run, console)?;
+        let titles =
+            if args.restart { fix::undo_restarts } else { fix::undo }(target, args.dry_run, console)?;
         let verb = if args.dry_run { "would take back" } else { "took back" };
         let text = if titles.is_empty() {
-            "`suture fix` keeps no such patch".to_owned()
+            format!("`suture fix` keeps no such {}", if args.restart { "update" } else { "patch" })
         } else {
             format!("{verb} {}", titles.join("; "))
         };
@@ -53,6 +54,19 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         }
         request.carry_out(&mut survey, console)?;
     }
+    let offered: Vec<_> =
+        survey.restarts.iter().filter(|restart| restart.state == RestartState::Offered).map(title).collect();
+    if (args.restart || args.restart_with.is_some())
+        && !args.dry_run
+        && !offered.is_empty()
+        && super::confirm(
+            &format!("Restart {}? Open connections will end.", offered.join("; ")),
+            args.yes,
+            console,
+        )?
+    {
+        request.restart(&mut survey, args.restart_with.as_deref(), console)?;
+    }
     console.answer(&document(&survey), |look| text(&survey, look))?;
     Ok(if survey.is_open() {
         Exit::NotHot
@@ -84,8 +98,38 @@ fn list(survey: &Survey, look: &Look) -> Page {
     page
 }
 
+fn title(Restart { daemon, pids, update, .. }: &Restart) -> String {
+    clean(&format!(
+        "{daemon} ({}) with {}",
+        listed(&pids.iter().map(i32::to_string).collect::<Vec<_>>(), 2),
+        update.to
+    ))
+}
+
+fn restart(page: &mut Page, restart: &Restart) {
+    page.heading(&format!("Restart of {}", restart.daemon));
+    let (mark, tone, next) = match &restart.state {
+        RestartState::Failed(why) => return verdicts::line(page, "failed", Tone::Bad, why),
+        RestartState::Useless => return verdicts::restart(page, &restart.update, &restart.fates, ""),
+        RestartState::Offered => {
+            ("would close", Tone::Warn, format!("`sudo suture fix {} --restart` does it", restart.pids[0]))
+        }
+        RestartState::Done => (
+            "closed",
+            Tone::Good,
+            format!("`sudo suture fix {} --undo --restart` takes it back", restart.daemon),
+        ),
+    };
+    verdicts::line(page, "versions", tone, &restart.update.to);
+    verdicts::restart(page, &restart.update, &restart.fates, mark);
+    verdicts::line(page, "  next", Tone::Faint, &next);
+}
+
 fn text(survey: &Survey, look: &Look) -> String {
     let mut page = list(survey, look);
+    for one in &survey.restarts {
+        restart(&mut page, one);
+    }
     verdicts::report(&mut page, &survey.report, &|row| {
         survey.updates.iter().any(|finding| finding.explains(row))
     });

@@ -59,6 +59,7 @@ pub(crate) fn builder(args: &BuilderArgs, console: &Console) -> Result<Exit, Fai
 fn answer(needs: &Needs, console: &Console) -> Result<Exit, Failure> {
     let mut answer = json!(needs.unchecked);
     answer["proposals"] = json!(needs.updates);
+    answer["restarts"] = json!(needs.restarts);
     answer["unpatchable"] = json!(needs.unpatchable);
     answer["exposure"] = json!(needs.exposure);
     answer["advisories"] = json!(needs.scan.sources);
@@ -80,9 +81,12 @@ fn text(needs: &Needs, look: &Look) -> String {
     } else if needs.updates.is_empty() {
         page.line("No new security update waits for what was checked.");
     }
-    for Proposed { proposal, update, fates, rollout, .. } in &needs.updates {
+    for Proposed { proposal, update, fates, rollout, .. } in needs.updates.iter().chain(&needs.restarts) {
         page.heading(&clean(&proposal.title));
-        if proposal.progress == Readiness::Building || proposal.bundle().is_some() && !fates.is_empty() {
+        if proposal.follows.is_some() {
+            super::verdicts::restart(&mut page, update, fates, "by restart");
+        } else if proposal.progress == Readiness::Building || proposal.bundle().is_some() && !fates.is_empty()
+        {
             super::verdicts::update(&mut page, update, fates, &[], "can go live");
         }
         match (rollout, &proposal.progress) {

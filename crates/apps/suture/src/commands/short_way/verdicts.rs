@@ -9,7 +9,7 @@ use suture_proposal::update::{Fate, Fates, Update};
 use suture_text::page::{INDENT, Page, Tone, grouped, listed};
 use suture_workflow::scan::report::{Report, Row};
 
-fn line(page: &mut Page, mark: &str, tone: Tone, text: &str) {
+pub(super) fn line(page: &mut Page, mark: &str, tone: Tone, text: &str) {
     page.prose(INDENT, &format!("{mark:11}"), tone, text);
 }
 
@@ -36,6 +36,7 @@ pub(super) fn update(page: &mut Page, update: &Update, fates: &Fates, rows: &[&R
             (Some(ScanVerdict::Patched), _) | (_, Some(Fate::Live)) => {
                 (live, Tone::Good, row.and_then(|row| row.evidence_text()))
             }
+            (_, Some(Fate::Restart)) => ("restarted", Tone::Good, None),
             (_, None) => ("to build", Tone::Warn, None),
             (_, Some(Fate::NotInProgram)) => {
                 ("not here", Tone::Faint, Some("the fix changes no code that runs".to_owned()))
@@ -54,6 +55,23 @@ pub(super) fn update(page: &mut Page, update: &Update, fates: &Fates, rows: &[&R
         }
         why.inspect(|why| line(page, if mark == live { "  evidence" } else { "  why" }, Tone::Faint, why));
         next.inspect(|next| line(page, "  next", Tone::Faint, next));
+    }
+    for (id, vulnerability) in &update.introduces {
+        line(page, "introduces", Tone::Bad, &titled(id, vulnerability));
+    }
+}
+
+/// Lists what a full update `closes`, and the causes of the rest.
+pub(super) fn restart(page: &mut Page, update: &Update, fates: &Fates, closes: &str) {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for (id, fate) in fates {
+        groups.entry(fate).or_default().push(id.clone());
+    }
+    for (fate, ids) in groups {
+        match fate {
+            Fate::Open(why) => line(page, "stays open", Tone::Bad, &format!("{}: {why}", listed(&ids, 12))),
+            _ => line(page, closes, Tone::Good, &listed(&ids, 12)),
+        }
     }
     for (id, vulnerability) in &update.introduces {
         line(page, "introduces", Tone::Bad, &titled(id, vulnerability));

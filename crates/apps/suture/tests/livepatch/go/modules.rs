@@ -26,6 +26,12 @@ const ITERATOR: &str = r#"package words
 func Second() string { for word := range func(yield func(string) bool) { yield("e") } { return word }; return "" }
 "#;
 
+/// It goes live only if it is rewritten.
+const COMPUTED: &str = r#"package words
+var names = map[int]string{2: "f"}
+func Second() string { return names[2] }
+"#;
+
 /// Each module with its version, its `go.mod` and its files.
 fn publish(here: &Path) {
     let word = |name: &str, word: &str| {
@@ -41,6 +47,12 @@ fn publish(here: &Path) {
         ("words", "v1.0.0", "go 1.19", vec![word("First", "a"), word("Second", "a")]),
         ("words", "v1.1.0", "go 1.19", vec![word("First", "b"), word("Second", "a")]),
         ("words", "v1.2.0", "go 1.19", vec![word("First", "b"), word("Second", "c")]),
+        (
+            "words",
+            "v1.2.1",
+            "go 1.19",
+            vec![word("First", "a"), ("second.go".to_owned(), COMPUTED.to_owned())],
+        ),
         ("words", "v1.3.0", "go 1.22", vec![("first.go".to_owned(), LOOP.to_owned()), word("Second", "d")]),
         ("words", "v1.4.0", "go 1.21", vec![("first.go".to_owned(), LOOP.to_owned()), word("Second", "a")]),
         (
@@ -152,6 +164,22 @@ fn a_program_from_a_checkout_needs_its_tree_and_may_be_vendored() {
 }
 
 #[test]
+fn deep_ordinary_release_builds_are_repeated_from_their_records() {
+    for build in [
+        "go build -trimpath -o ../daemon main.go",
+        "cp -r . ../gone; go build -C ../gone -o ../daemon; rm -r ../gone",
+        "go build -trimpath -ldflags='-s -w -buildid=' -o ../daemon",
+    ] {
+        let site = Site::new(INSTALLED, &format!("{CHECKOUT}; {build}"));
+        assert_eq!(
+            site.answer_with("--source source --module example.org/words@v1.2.1"),
+            "a f std",
+            "{build}"
+        );
+    }
+}
+
+#[test]
 fn a_fix_of_the_standard_library_goes_live() {
     let fix = r#"file=html/escape.go name=std@$(go env GOVERSION)/html/escape.go
         sed 's/^func UnescapeString.*/&\n\ts += "-fixed"/' "$(go env GOROOT)/src/$file" > fixed
@@ -195,7 +223,7 @@ fn a_reviewer_builds_the_same_delta_from_the_running_program() {
     let site = Site::new(INSTALLED, INSTALL);
     fs::write(
         site.0.directory().join("built.json"),
-        site.build("--module example.org/words@v1.2.0").json.to_string(),
+        site.build("--module example.org/words@v1.2.1").json.to_string(),
     )
     .unwrap();
     let script = r#"export SUTURE_STATE_DIR=state

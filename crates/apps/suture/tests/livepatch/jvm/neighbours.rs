@@ -136,6 +136,40 @@ fn a_class_that_another_agent_rewrites_before_the_patch_is_no_success() {
 }
 
 #[test]
+fn the_code_of_an_earlier_agent_stays_in_the_methods_that_the_fix_leaves_alone() {
+    let source = GATE
+        .replace("Gate.check(", "Gate.other() + Gate.check(")
+        .replace(r#""shut"; }"#, r#""shut"; } static String other() { return "x"; }"#);
+    let (pair, wrapped) = (jars(&source, 8), jars(&source.replace(r#""x""#, r#""x".toUpperCase()"#), 8));
+    pair.diff();
+    make_agents(&pair);
+    run(Command::new("sh")
+        .args(["-ec", r#"unzip -p "$0" app/Gate.class > Gate.class"#])
+        .arg(&wrapped.old)
+        .current_dir(pair.directory()));
+    let mut target = start(INSTALLED, &pair.old, &["-javaagent:rewriter.jar=Gate.class"]);
+    assert_eq!(target.ask("ask"), "Xopen");
+    for (verb, answer) in [("apply", "Xshut"), ("revert", "Xopen")] {
+        done(&pair, &[verb], &target);
+        assert_eq!(target.ask("ask"), answer);
+    }
+}
+
+#[test]
+fn the_own_classes_of_an_application_archive_go_live() {
+    let pair = jars(GATE, 8);
+    let script =
+        "for side in new old; do mkdir -p BOOT-INF; unzip -qo app.$side.jar 'app/*' -d BOOT-INF/classes
+        zip -qd app.$side.jar 'app/*'; zip -qr app.$side.jar BOOT-INF; done; mv BOOT-INF/classes/app .";
+    run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
+    pair.diff();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(target.ask("ask"), "open");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("ask"), "shut");
+}
+
+#[test]
 fn an_audit_knows_a_patch_by_its_delta() {
     let pair = jars(GATE, 8);
     pair.diff();

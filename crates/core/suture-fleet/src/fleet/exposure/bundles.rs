@@ -136,9 +136,13 @@ impl<'a> Vulnerability<'a> {
         let closing = self.remedies.iter().filter(|remedy| remedy.closes(build, self.id));
         let is_live =
             |rollout: &GatedRollout| !matches!(rollout.state().phase(), Phase::RolledBack | Phase::Aborted);
-        closing
-            .filter(|remedy| remedy.parts.iter().any(|part| part.old == build))
-            .max_by_key(|remedy| (remedy.rollout(node).is_some_and(is_live), remedy.rollouts.is_empty()))
+        closing.filter(|remedy| remedy.parts.iter().any(|part| part.old == build)).max_by_key(|remedy| {
+            (
+                remedy.rollout(node).is_some_and(is_live),
+                remedy.proposal.is_none_or(|proposal| proposal.follows.is_none()),
+                remedy.rollouts.is_empty(),
+            )
+        })
     }
 
     /// Whether one build in a group is patched or fixed, by the node's report. The node has confirmed `applied`.

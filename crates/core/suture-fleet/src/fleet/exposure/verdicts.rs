@@ -57,7 +57,7 @@ pub(super) struct Verdicts<'a> {
 impl<'a> Verdicts<'a> {
     pub(super) fn of(fleet: &'a Fleet, scan: &'a Scan, bundled: &[Vulnerability<'_>]) -> Self {
         let mut all = Self::default();
-        for known in fleet.proposals.iter().rev() {
+        for known in fleet.proposals.iter().rev().filter(|known| known.proposal.follows.is_none()) {
             for build in &known.proposal.builds {
                 all.proposals.entry(build).or_default().push(known);
             }

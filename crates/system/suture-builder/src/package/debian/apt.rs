@@ -264,7 +264,7 @@ pub(super) fn install_exactly(
 }
 
 /// The file of a package in a directory. Archives leave the epoch out of its name, and apt doesn't.
-fn find_deb(directory: &Path, name: &str, version: Option<&str>) -> Option<PathBuf> {
+pub(super) fn find_deb(directory: &Path, name: &str, version: Option<&str>) -> Option<PathBuf> {
     let is_it = |path: &PathBuf| {
         let file = path.file_name().unwrap_or_default().to_string_lossy().replace("%3a", ":");
         matches!(file.split('_').collect::<Vec<_>>()[..], [found, of, "amd64.deb" | "all.deb"]

@@ -1,0 +1,164 @@
+//! Makes the full update of a service, and scans its new files to see what it closes.
+
+use suture_builder::update::release::{Order, Packed, Replacement};
+use suture_bundle::dossier::Origin;
+use suture_bundle::{Digest, Payload};
+use suture_fleet_api::scan::Impact;
+use suture_fleet_api::software::{Ecosystem, LoadedFile, Service};
+use suture_host::pipeline::{Outcome, Subject};
+use suture_host::{Failure, files};
+use suture_proposal::bundle::{Delta, Made};
+use suture_proposal::restart::{Constraints, Planner};
+use suture_proposal::update::{Fate, Fates, Target, Update};
+
+use super::make::Maker;
+use crate::ecosystems::Job;
+use crate::machine::{long_way, scratch};
+use crate::scan::{Data, Scanner};
+
+/// Each attempt rules out a version or raises one.
+const ATTEMPTS_MAX: usize = 40;
+
+/// A full update that has been made.
+pub(crate) struct Remade {
+    pub(crate) update: Update,
+    /// It has no payload if no versions close anything.
+    pub(crate) made: Made,
+    /// The new programs and jars.
+    pub(crate) files: Vec<LoadedFile>,
+}
+
+impl Maker<'_> {
+    /// Tries other versions until they exist and fit together.
+    pub(crate) fn restart(&self, planner: &Planner<'_>) -> Result<Remade, Failure> {
+        let mut constraints = Constraints::default();
+        for _ in 0..ATTEMPTS_MAX {
+            let ((update, fates), before) = (planner.plan(&constraints), constraints.clone());
+            if update.targets.is_empty() {
+                return Ok(Remade { update, made: Made { fates, ..Made::default() }, files: Vec::new() });
+            }
+            match self.pack(&update, &planner.service.files)? {
+                (Packed::Rejected(changes), _) => constraints.rejected.extend(changes),
+                (Packed::Needs(component, to), _) => constraints.needed.extend([(component, to)]),
+                (Packed::Written(files), bytes) => {
+                    let remade = self.judge(update, fates, files, bytes)?;
+                    let futile = (!planner.closes_any(&remade.made.fates))
+                        .then(|| "the new versions are vulnerable too".to_owned());
+                    return planner
+                        .loss(&remade.made.fates)
+                        .or(futile)
+                        .map_or(Ok(remade), |why| Err(Failure::usage(why)));
+                }
+            }
+            if constraints == before {
+                break;
+            }
+        }
+        let needed: Vec<_> =
+            constraints.needed.iter().map(|(component, to)| format!("{} {to}", component.name)).collect();
+        Err(Failure::usage(format!(
+            "the fixed versions need {}, which can't be installed",
+            needed.join(", ")
+        )))
+    }
+
+    /// Makes the update of a proposal again.
+    pub(crate) fn restart_again(&self, update: &Update, fates: &Fates) -> Result<Remade, Failure> {
+        match self.pack(update, &[])? {
+            (Packed::Written(files), bytes) => self.judge(update.clone(), fates.clone(), files, bytes),
+            (Packed::Rejected(mut changes), _) => {
+                Err(Failure::usage(changes.pop().map(|(_, why)| why).unwrap_or_default()))
+            }
+            (Packed::Needs(component, to), _) => {
+                Err(Failure::usage(format!("the update also needs {} {to}", component.name)))
+            }
+        }
+    }
+
+    fn pack(&self, update: &Update, beside: &[LoadedFile]) -> Result<(Packed, Vec<u8>), Failure> {
+        let replacement = |target: &Target| {
+            let jobs = target
+                .steps
+                .iter()
+                .map(|step| Job::of(target, step, self.supply))
+                .collect::<Result<Vec<_>, _>>()?;
+            let program = jobs.first().filter(|job| job.from.ecosystem == Ecosystem::Go);
+            Ok(Replacement {
+                path: target.path.clone(),
+                build: target.build.clone(),
+                copy: program.and_then(|job| Job { local: self.local, ..*job }.program()),
+                changes: jobs.iter().map(|job| (job.from.clone(), job.to.to_owned())).collect(),
+            })
+        };
+        let work = scratch()?;
+        let output = work.path().join("full.update");
+        let order = Order {
+            files: update
+                .targets
+                .iter()
+                .map(replacement)
+                .collect::<Result<_, String>>()
+                .map_err(Failure::usage)?,
+            beside: beside.to_vec(),
+            is_local: !self.local.is_empty(),
+            sources: self.supply.sources.clone(),
+            cache: self.supply.cache.clone(),
+            none_critical: suture_proposal::marks::none_critical(self.marks),
+            output: output.clone(),
+        };
+        self.voice.step(&format!("making the full update to {}", update.to));
+        match long_way::build(Subject::Release(order), None, false, self.voice)? {
+            Outcome::Release(packed @ Packed::Written(_)) => {
+                Ok((packed, files::read(&output, "the full update")?))
+            }
+            Outcome::Release(obstacle) => Ok((obstacle, Vec::new())),
+            _ => Err(Failure::unexpected("the build has given no verdict")),
+        }
+    }
+
+    fn judge(
+        &self,
+        mut update: Update,
+        mut fates: Fates,
+        files: Vec<LoadedFile>,
+        bytes: Vec<u8>,
+    ) -> Result<Remade, Failure> {
+        let (_, facts) = Payload::read(&bytes)
+            .map_err(|error| Failure::unexpected("the full update can't be used").why(&error))?;
+        if let Some(blank) = files.iter().find(|file| file.components.is_empty()) {
+            return Err(Failure::usage(format!("the new {} doesn't record its version", blank.path)));
+        }
+        let service = Service { files, ..Service::default() };
+        let scanned = Scanner::default().scan(&[&service], self.supply, Data::Cached, self.voice);
+        let findings = scanned.scan.files.values().flat_map(|file| &file.findings);
+        for finding in findings.filter(|finding| !matches!(finding.impact, Impact::NotAffected(_))) {
+            match fates.get_mut(&finding.id) {
+                Some(Fate::Open(_)) => {}
+                Some(fate) => {
+                    *fate = Fate::Open(format!(
+                        "{} {} has it too",
+                        finding.component.name, finding.component.version
+                    ));
+                }
+                None => update
+                    .introduces
+                    .extend([(finding.id.clone(), scanned.advisories.vulnerability(&finding.id))]),
+            }
+        }
+        let digest = |text: String| Digest::of(text.as_bytes()).to_string();
+        let origin = Origin {
+            source_sha256: digest(update.builds().into_iter().collect()),
+            patch_sha256: digest(update.log.concat()),
+            unrecorded: "the published releases that the log of the change names".to_owned(),
+            ..Origin::default()
+        };
+        let mut closed = fates.clone();
+        closed.retain(|_, fate| *fate == Fate::Restart);
+        let delta = Delta { bytes, facts, fixed_build: None, origin, diff: String::new(), fates: closed };
+        Ok(Remade {
+            update,
+            made: Made { deltas: vec![delta], fates, raised: Vec::new() },
+            files: service.files,
+        })
+    }
+}

@@ -1,0 +1,132 @@
+//! Fixes that add fields or computed variables, which `suture build` rewrites.
+
+use super::refused::listed;
+use super::{DEBIAN, INSTALLED, changed, done};
+
+/// A new peer points to itself, and has a witness that tells of its end.
+const GROWN: &str = r#"package main
+import ("bufio"; "fmt"; "os"; "runtime"; "strings"; "sync/atomic")
+type peer struct { «|own *peer;» name string; «|limit,» served int; witness *[4]int }
+type wrapped struct{ *peer }
+type pool struct { size int; «|banned map[string]int» }
+type parser struct { rest string«|; depth int» }
+var (
+	freed atomic.Int64
+	«|escape = strings.NewReplacer("<", "&lt;")»
+	«|reserved = map[string]bool{"new": true}»
+	shared = newPool()
+	first = &peer{name: "<old"}
+)
+func newPool() *pool { return &pool{size: 1«|, banned: make(map[string]int)»} }
+func (p *parser) parse() int {
+	«|if p.depth++; p.depth > 3 { return 0 }»
+	if p.rest == "" { return 0 }
+	p.rest = p.rest[1:]
+	return 1 + p.parse()
+}
+func connect() *peer {
+	p := &peer{name: "new", «|limit: 9,» witness: new([4]int)}
+	«|p.own = p»
+	runtime.SetFinalizer(p.witness, func(*[4]int) { freed.Add(1) })
+	return p
+}
+func serve(p wrapped) string {
+	nested := parser{rest: strings.Repeat("[", 7)}
+	«|shared.banned[p.name]++; p.limit++»
+	return fmt.Sprintf("%v %v %v %v %v", «p.name, 0, shared.size, 0|escape.Replace(p.name), p.limit, shared.banned[p.name], reserved[p.name]», nested.parse())
+}
+func churn() bool {
+	goal := freed.Load() + 2000
+	for i := 0; i < 2000; i++ { serve(wrapped{connect()}) }
+	for i := 0; i < 1000 && freed.Load() < goal; i++ { runtime.GC(); runtime.Gosched() }
+	return freed.Load() >= goal
+}
+func answer(line string) any {
+	switch line {
+	case "churn": return churn()
+	case "new": return serve(wrapped{connect()})
+	}
+	return serve(wrapped{first})
+}
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { fmt.Println(answer(lines.Text())) } }
+"#;
+
+fn new_state(version: &str) {
+    let values = "--value 'peer.limit=len(o.name)' --value peer.own=zero --value 'main.pool.banned=make(map[string]int)'";
+    let (pair, built) = changed(version, GROWN, values);
+    assert_eq!(built.exit, Some(0), "{version}: {built:?}");
+    assert!(
+        built.json["notes"]
+            .to_string()
+            .contains("main.peer.limit lies outside its object, and begins as len(o.name)")
+    );
+    let mut target = pair.start();
+    assert_eq!(target.ask("old"), "<old 0 1 0 7");
+    done(&pair, &["apply"], &target);
+    assert_eq!(
+        ["old", "new", "churn"].map(|line| target.ask(line)),
+        ["&lt;old 5 1 false 3", "new 10 1 true 3", "true"]
+    );
+    done(&pair, &["revert"], &target);
+    assert_eq!(target.ask("new"), "new 0 1 0 7");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("old"), "&lt;old 6 2 false 3");
+}
+
+#[test]
+fn live_objects_get_the_stated_values_and_new_ones_their_own() {
+    [DEBIAN, INSTALLED].into_iter().for_each(new_state);
+}
+
+#[test]
+fn deep_new_state_in_each_version() {
+    ["1.21.13", "1.22.12", "1.23.12", "1.24.13", "1.25.10", "1.27.3"].into_iter().for_each(new_state);
+}
+
+/// Statements about `p *T`, which has the new field `n`, and why each is refused.
+const TRAPS: [(&str, &str); 14] = [
+    ("q := *p; println(q.a)", "by value"),
+    ("«q := *p; println(q.a)|»", "by value"),
+    ("*p = T{}", "by value"),
+    ("println(*p == *new(T))", "by value"),
+    ("println(len(make([]T, p.a)))", "by value"),
+    ("println(clone(p).a)", "generic code"),
+    ("runtime.SetFinalizer(p, nil)", "runtime.SetFinalizer"),
+    ("println(unsafe.Pointer(p))", "converts a pointer"),
+    ("sink = p", "empty interface"),
+    ("all(1, p)", "empty interface"),
+    ("sink = []any{p}", "empty interface"),
+    ("«|p.n--»", "counts down"),
+    ("«|atomic.AddInt32(&p.n, -1)»", "counts down"),
+    ("println(&T{«|n: 3»})", "new ones begin with 3"),
+];
+
+#[test]
+fn a_use_that_would_lose_a_new_field_stays_refused() {
+    let head = r#"package main
+import ("runtime"; "sync/atomic"; "unsafe")
+var sink any = atomic.AddInt32
+var traps []func()
+«|var allowed = map[int]bool{}»
+func allow() { «|allowed[1] = true» }
+func all(...any) {}
+func clone[V any](p *V) *V { v := *p; return &v }
+func main() { allow(); for _, trap := range traps { trap() } }
+"#;
+    let case = |(at, (code, _)): (usize, &(&str, &str))| {
+        let text = format!(
+            "type T struct {{ a int«|; n int32» }}\nvar liveT *T\nfunc useT() {{ p := liveT; {code}; println(p.«a|n») }}\nfunc init() {{ traps = append(traps, useT) }}\n"
+        );
+        (text.replace('T', &format!("t{at:02}")), format!(" --value t{at:02}.n=zero"))
+    };
+    let (cases, values): (String, String) = TRAPS.iter().enumerate().map(case).unzip();
+    let refusals =
+        listed(&changed(INSTALLED, &[head, &cases].concat(), &values).1, "refusals", &["symbol", "message"]);
+    let expected = TRAPS.iter().enumerate().map(|(at, (_, why))| (format!("main.t{at:02} "), *why));
+    for (symbol, why) in expected.chain([("main.init ".to_owned(), "may change allowed")]) {
+        assert!(
+            refusals.iter().any(|refusal| refusal.starts_with(&symbol) && refusal.contains(why)),
+            "{symbol}{why}: {refusals:#?}"
+        );
+    }
+}

@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# A Go program restarts only on request, after a rehearsal, and has a way back.
+. "$(dirname "$0")/../machine.sh"
+
+# Usage: failing VERSION CONDITION   Publishes a fix whose program doesn't start under that condition.
+failing() {
+  go_module example.org/answer "$1" << END
+package answer
+
+import "syscall"
+
+func init() { if $2 { syscall.Exit(1) } }
+func Text() string { return "fixed" }
+END
+  advisory CVE-2099-0001 Go example.org/answer 0 "${1#v}"
+}
+go_library v1.0.0 vulnerable
+go_daemon -trimpath
+cp bin/goserver released
+supervised goserver
+needs_restart CVE-2099-0001 example.org/answer 1.0.0
+failing v1.0.1 true
+
+exits 3 suture fix goserver --yes
+prints "suture fix $PID --restart"
+exits 2 suture fix goserver --restart-with respawn
+exits 3 suture fix goserver --yes --restart
+prints 'has no systemd unit of its own'
+exits 3 suture fix goserver --yes --restart-with respawn
+prints 'fails the check `new-version`'
+same_process
+
+failing v1.0.2 false
+exits 0 suture fix goserver --yes --restart-with respawn --probation 1s --json
+json '[.restarts[].state, .updates[].fates[].state] == ["done", "restart"]'
+answers fixed
+exits 0 suture fix goserver --undo
+answers fixed
+exits 0 suture fix goserver --undo --restart
+answers vulnerable
+cmp released bin/goserver

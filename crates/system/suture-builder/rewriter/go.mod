@@ -1,0 +1,3 @@
+module suture/rewriter
+
+go 1.19

@@ -1,0 +1,132 @@
+//! Rewrites a fix that adds fields or computed variables, with the Go program in `rewriter/`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::path::{Component, PathBuf};
+
+use serde::Deserialize;
+
+use crate::sandbox::files;
+use crate::wrappers::quoted;
+use crate::{BuildError, Builds, Complaint, Pair, Recipe, command, patch};
+
+macro_rules! embedded {
+    ($directory:literal: $($name:literal)*) => {
+        [$(($name, include_str!(concat!($directory, "/", $name, ".go")))),*]
+    };
+}
+
+const REWRITER: [(&str, &str); 7] =
+    embedded!("../../rewriter": "edits" "fields" "load" "main" "storage" "uses" "variables");
+const SHADOW: [(&str, &str); 7] = embedded!("../../../../../hooks/go/shadow": "mark_1_22" "mark_1_23" "profiled" "shadow" "weak" "weak_1_24" "weak_1_25");
+
+/// What the author says about new state.
+#[derive(Debug, Default)]
+pub struct Decisions {
+    /// The value of each new field in live objects, or `first-use` for a variable.
+    pub values: BTreeMap<String, String>,
+    /// The types that reflection neither copies, compares nor prints.
+    pub compatible: Vec<String>,
+}
+
+/// The result of a rewrite.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Rewritten {
+    /// The builds, if anything was rewritten.
+    #[serde(skip)]
+    pub pair: Option<Pair>,
+    /// What the reviewer must know.
+    pub notes: Vec<String>,
+    /// Why a symbol was not rewritten. The empty name stands for all.
+    pub obstacles: BTreeMap<String, String>,
+    files: BTreeMap<PathBuf, String>,
+}
+
+fn failed() -> impl FnOnce(io::Error) -> BuildError {
+    BuildError::doing("rewriting the fix")
+}
+
+impl Builds {
+    /// Rewrites the last fix, and builds the result. The record still names that fix.
+    pub fn rewrite(&mut self, decisions: &Decisions) -> Result<Rewritten, BuildError> {
+        self.rewrite_and_build(decisions).or_else(|error| {
+            let why = Complaint::of_error(error)?.swap_remove(0).why;
+            Ok(Rewritten { obstacles: [(String::new(), why)].into(), ..Rewritten::default() })
+        })
+    }
+
+    fn rewrite_and_build(&mut self, decisions: &Decisions) -> Result<Rewritten, BuildError> {
+        let mut result = self.watch.staged(&mut |_| (), |_| self.ask_rewriter(decisions))?;
+        let (text, tree, mut diff) = (self.scratch.path("rewritten"), self.scratch.tree(), Vec::new());
+        // A program from the sandbox has chosen these paths, so `patch` writes them.
+        for (path, content) in &result.files {
+            let name = self.places().find_map(|(name, seen)| Some(name.join(path.strip_prefix(seen).ok()?)));
+            let name = name.filter(|name| name.components().all(|part| matches!(part, Component::Normal(_))));
+            let name = name.ok_or_else(|| {
+                failed()(io::Error::other("it would change a file outside the fixed modules"))
+            })?;
+            fs::write(&text, content).map_err(failed())?;
+            diff.extend(patch::between(&name.to_string_lossy(), &[tree.join(&name), text.clone()])?);
+        }
+        if let Some(fix) = self.applied.first().cloned().filter(|_| !diff.is_empty()) {
+            result.pair = Some(self.add_and_build(&diff, &fix, &mut |_| ())?);
+        }
+        Ok(result)
+    }
+
+    /// Each directory of the tree that a fix can change, with the path at which a build sees it.
+    fn places(&self) -> impl Iterator<Item = (PathBuf, PathBuf)> {
+        let copies = self.modules.mounts().iter().filter_map(|(copy, original)| {
+            Some((copy.strip_prefix(self.scratch.tree()).ok()?.to_owned(), original.clone()))
+        });
+        copies.chain([(PathBuf::new(), self.scratch.build_path())])
+    }
+
+    fn ask_rewriter(&self, decisions: &Decisions) -> Result<Rewritten, BuildError> {
+        let (recipe, originals) = (Recipe::of(&self.old)?, patch::originals(&self.scratch.path("patch")));
+        let original = |file: PathBuf| {
+            let name = file
+                .strip_prefix(&originals)
+                .ok()
+                .filter(|name| name.extension().is_some_and(|end| end == "go"))?;
+            let seen =
+                self.places().find_map(|(place, seen)| Some(seen.join(name.strip_prefix(place).ok()?)))?;
+            Some((seen.display().to_string(), String::from_utf8(files::read(&originals, name).ok()?).ok()?))
+        };
+        let before: BTreeMap<_, _> = walkdir::WalkDir::new(&originals)
+            .into_iter()
+            .flatten()
+            .filter_map(|entry| original(entry.into_path()))
+            .collect();
+        let request = serde_json::json!({
+            "Packages": recipe.arguments(),
+            "Tags": recipe.info.setting("-tags"),
+            "Before": before,
+            "Values": decisions.values,
+            "Compatible": decisions.compatible,
+            "Shadow": BTreeMap::from(SHADOW),
+        });
+        let work = tempfile::tempdir_in(self.scratch.temporary()).map_err(failed())?;
+        REWRITER
+            .iter()
+            .try_for_each(|(name, text)| fs::write(work.path().join(format!("{name}.go")), text))
+            .map_err(failed())?;
+        fs::write(work.path().join("request"), request.to_string()).map_err(failed())?;
+        self.scratch.sandbox().map_or(Ok(()), |_| files::hand_over(work.path())).map_err(failed())?;
+        // With the program's own settings, the standard library is in the cache already.
+        let (variables, place) = (recipe.variables()?.join(" "), quoted(work.path()));
+        let flag = if recipe.info.setting("-trimpath").is_some() { "-trimpath" } else { "" };
+        let script = format!(
+            "export {variables}\n(cd {place} && GOFLAGS=-buildvcs=false GOWORK=off go build {flag} -o rewriter *.go) &&\n\
+             {place}/rewriter {place}/request {place}/answer"
+        );
+        let script = if self.isolated.is_some() { script } else { self.modules.around(&script) };
+        command::run(&self.watch, &self.scratch, &script, "of the rewriter")?;
+        let answer = work.path().strip_prefix(self.scratch.temporary()).unwrap_or(work.path()).join("answer");
+        files::read(&self.scratch.temporary(), &answer)
+            .and_then(|json| Ok(serde_json::from_slice(&json)?))
+            .map_err(failed())
+    }
+}

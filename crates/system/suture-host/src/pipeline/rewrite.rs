@@ -1,0 +1,53 @@
+//! Compares a Go fix as it is written, and has it rewritten if its new fields or variables are refused.
+
+use std::path::Path;
+
+use suture_builder::{Builds, Pair, Recipe, Rewritten};
+use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_text::page::clean;
+
+use super::Observer;
+use crate::Failure;
+use crate::comparison::{Compared, Settings};
+
+/// Only a struct with other fields counts, and only the initialiser that the compiler makes of a package's variables.
+fn may_help(Refusal { code, symbol, message, .. }: &Refusal) -> bool {
+    match code {
+        RefusalCode::TypeLayoutChanged => message.contains('`'),
+        RefusalCode::InitChanged => symbol.strip_suffix(".init").is_some(),
+        _ => false,
+    }
+}
+
+/// `pair` is the last result of `builds`. Returns the pair that the comparison is of.
+pub(super) fn compare(
+    path: &Path,
+    pair: Pair,
+    builds: Option<&mut Builds>,
+    settings: &Settings,
+    observer: &mut dyn Observer,
+) -> Result<(Compared, Pair), Failure> {
+    let Some(builds) = builds.filter(|_| Recipe::of(&pair.old).is_ok()) else {
+        return Ok((super::compare(path, &pair, settings, observer)?, pair));
+    };
+    let mut plain = settings.clone();
+    plain.choices.values.clear();
+    let mut compared = super::compare(path, &pair, &plain, observer)?;
+    if !compared.report.refusals.iter().any(may_help) {
+        return Ok((compared, pair));
+    }
+    observer.step("rewriting new fields and variables");
+    let Rewritten { pair: rewritten, notes, obstacles, .. } =
+        builds.rewrite(&settings.choices.decisions()).map_err(|error| crate::builds::failure(&error))?;
+    if let Some(rewritten) = &rewritten {
+        let mut settings = settings.clone();
+        settings.choices.rewrite = Some(notes);
+        compared = super::compare(path, rewritten, &settings, observer)?;
+    }
+    for refusal in compared.report.refusals.iter_mut().filter(|refusal| may_help(refusal)) {
+        if let Some(why) = obstacles.get(&refusal.symbol.replace("%2e", ".")).or(obstacles.get("")) {
+            refusal.message = clean(&format!("{}. It was not rewritten: {why:.400}", refusal.message));
+        }
+    }
+    Ok((compared, rewritten.unwrap_or(pair)))
+}
