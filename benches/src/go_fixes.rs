@@ -32,6 +32,9 @@ struct Fix {
     /// Types whose new tags or methods the fix doesn't depend on.
     #[serde(default)]
     compatible: Vec<String>,
+    /// The values of new fields and variables.
+    #[serde(default)]
+    values: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -145,14 +148,20 @@ impl Trial<'_> {
             .fix
             .compatible
             .iter()
-            .map(|name| format!("--type {module}/{name}=compatible:unrelated"))
+            .map(
+                |name| {
+                    if name.contains('.') { format!("{module}/{name}") } else { format!("{module}.{name}") }
+                },
+            )
+            .map(|name| format!("--type {name}=compatible:unrelated"))
             .collect();
-        let types = types.join(" ");
+        let values: Vec<_> = self.fix.values.iter().map(|value| format!("--value '{value}'")).collect();
+        let (types, values) = (types.join(" "), values.join(" "));
         let script = format!(
             r#"[ ! -e fix.new ] || exec "$SUTURE" --json diff --old fix.old --new fix.new {types} -o fix.delta
             (cd source; [ -e go.mod ] || go mod init example.org/daemon; {fetch}; go build -trimpath -ldflags=-s -o ../stock {package})
             trap 'for file in kept/*; do [ ! -e $file ] || mv $file fix.${{file##*.}}; done' EXIT
-            "$SUTURE" --json build --running stock {source} --module {module}@{new} --only {} {types} --keep kept -o fix.delta"#,
+            "$SUTURE" --json build --running stock {source} --module {module}@{new} --only {} {types} {values} --keep kept -o fix.delta"#,
             only.join(" --only ")
         );
         let report = ended(self.shell(&script).output()?, &[0, 3])?;
@@ -205,6 +214,7 @@ impl Trial<'_> {
         }
         let remarks = [
             (!self.fix.compatible.is_empty(), " with `--type`"),
+            (!self.fix.values.is_empty(), " with `--value`"),
             (before == after, "; the probe shows no fix"),
             (has_old_code, "; not protected"),
         ];

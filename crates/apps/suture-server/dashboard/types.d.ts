@@ -187,6 +187,7 @@ export type Proposal = {
   absent?: Array<string>;
   builds: Array<string>;
   closed?: Array<string>;
+  follows?: Array<string> | null;
   is_answered?: boolean;
   name: string;
   progress: Readiness;

@@ -84,8 +84,8 @@ impl Review<'_> {
         self.opened.is_update()
     }
 
-    /// The full updates for which this is the last live patch that waits.
-    pub fn followers(&self) -> Result<Vec<Self>, Failure> {
+    /// The full updates for which this is the last live patch that waits. One that is unusable doesn't hold the patch up.
+    pub fn followers(&self) -> Vec<Self> {
         let has_rollout = |name: &String| self.fleet.rollouts.iter().any(|rollout| rollout.name == *name);
         let waiting = || {
             self.fleet
@@ -100,7 +100,12 @@ impl Review<'_> {
         };
         waiting()
             .filter(|proposal| proposal.follows.as_ref().is_some_and(is_last))
-            .map(|proposal| self.member.review(&proposal.name))
+            .flat_map(|proposal| {
+                self.member
+                    .review(&proposal.name)
+                    .inspect_err(|failure| self.member.voice.note(&failure.in_one_line()))
+            })
+            .filter(Self::is_restart)
             .collect()
     }
 

@@ -18,7 +18,7 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
     let Some(word) = &args.name else { return list(&member, console) };
     let review = member.review(word.trim())?;
     let (name, followers) =
-        (&review.name, if args.refuse.is_none() { review.followers()? } else { Vec::new() });
+        (&review.name, if args.refuse.is_none() { review.followers() } else { Vec::new() });
     let all = || [&review].into_iter().chain(&followers);
     let pages = || all().map(|one| text(one, &console.look())).collect::<Vec<_>>().join("\n");
     let answer = |outcome: &str, text: String, approved: &[&String]| {
