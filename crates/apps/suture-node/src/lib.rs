@@ -22,6 +22,7 @@ mod inputs;
 mod inventory;
 mod link;
 mod listeners;
+mod local;
 mod messages;
 mod metrics;
 mod namespaces;
@@ -38,10 +39,10 @@ mod workers;
 
 pub use control::{retry, status};
 pub use link::LinkStatus;
+pub use local::LocalUpdate;
 pub use messages::Running;
 pub use run::run;
 pub use settings::{SettingsFile, bundles_of_machine, check_settings};
-pub use update::local::LocalUpdate;
 pub use worker::run as work;
 
 use std::path::{Path, PathBuf};

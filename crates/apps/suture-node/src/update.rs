@@ -1,6 +1,6 @@
 //! Carries out one step of a full update. It runs in a worker, which outlives a killed agent.
 
-pub(crate) mod local;
+mod probation;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -23,7 +23,6 @@ mod update;
 pub use inside::{connect, serve};
 pub use messages::Check;
 pub use rehearsal::rehearse;
-pub use sandbox::{Delta, INSIDE_COMMAND, Setup};
+pub use sandbox::{Delta, INSIDE_COMMAND, Replaced, Setup};
 pub use settings::{CONNECT_COMMAND, Settings};
 pub use summary::Summary;
-pub use update::Replaced;

@@ -50,6 +50,16 @@ pub struct Delta<'a> {
     pub fixed: Option<&'a [u8]>,
 }
 
+/// A program, library or jar in both versions.
+pub struct Replaced<'a> {
+    /// The old build-id.
+    pub id: &'a str,
+    /// The old content.
+    pub old: &'a [u8],
+    /// The new content.
+    pub new: &'a [u8],
+}
+
 /// All that goes into a rehearsal.
 pub struct Setup<'a> {
     /// The rehearsal file.
@@ -61,7 +71,7 @@ pub struct Setup<'a> {
     /// Its deltas.
     pub deltas: &'a [Delta<'a>],
     /// The builds that it replaces, if it is a full update.
-    pub replaced: &'a [crate::Replaced<'a>],
+    pub replaced: &'a [Replaced<'a>],
     /// The vulnerabilities that it closes.
     pub closes: &'a BTreeSet<String>,
     /// The contents of the patches that every copy gets first, oldest first.

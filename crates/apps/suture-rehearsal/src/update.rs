@@ -6,16 +6,6 @@ use crate::messages::Trial;
 use crate::sandbox::Setup;
 use crate::summary::Summary;
 
-/// A program, library or jar in both versions.
-pub struct Replaced<'a> {
-    /// The old build-id.
-    pub id: &'a str,
-    /// The old content.
-    pub old: &'a [u8],
-    /// The new content.
-    pub new: &'a [u8],
-}
-
 pub(crate) fn rehearse(setup: &Setup<'_>, progress: Note<'_>) -> Result<Summary, Failure> {
     progress("restarting a copy without the update");
     let control =

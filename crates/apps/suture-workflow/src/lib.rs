@@ -20,6 +20,7 @@ mod recipes;
 pub mod scan;
 mod supply;
 pub mod team;
+mod updates;
 
 /// How work that takes long speaks to the user.
 pub trait Voice {

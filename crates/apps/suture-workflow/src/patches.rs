@@ -4,7 +4,6 @@ mod evidence;
 pub(crate) mod make;
 mod ports;
 pub(crate) mod rehearse;
-pub(crate) mod restart;
 
 pub use crate::supply::{AdvisoryOrigin, Supply};
 pub(crate) use crate::supply::{failure, reason};

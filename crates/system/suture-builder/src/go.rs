@@ -6,9 +6,7 @@ pub(crate) mod flags;
 pub(crate) mod modules;
 mod port;
 pub(crate) mod recipe;
-pub(crate) mod release;
-mod requirements;
-pub(crate) mod rewrite;
+pub(crate) mod requirements;
 pub(crate) mod versions;
 
 use std::fs;

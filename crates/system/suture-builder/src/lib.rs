@@ -38,7 +38,9 @@ mod package_file;
 mod patch;
 mod ports;
 mod provenance;
+mod release;
 mod revision;
+mod rewrite;
 mod running;
 mod sandbox;
 mod scratch;
@@ -53,7 +55,6 @@ pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};
 pub use go::fixes::GoFixes;
 pub use go::recipe::Recipe;
-pub use go::rewrite::{Decisions, Rewritten};
 pub use go::versions::ModuleChange;
 pub use module_fix::ModuleFix;
 pub use package::{
@@ -66,6 +67,7 @@ pub use package_file::PackageFile;
 pub use ports::blame::Complaint;
 pub use ports::{FixState, Ports, Trial};
 pub use provenance::{Provenance, Record, Shipped, Tool};
+pub use rewrite::{Decisions, Rewritten};
 pub use sandbox::require_sandbox;
 
 use std::collections::BTreeMap;

@@ -23,6 +23,7 @@ pub mod failure;
 pub mod files;
 pub mod java_library;
 pub mod listing;
+mod origin;
 pub mod pipeline;
 pub mod processes;
 pub mod publishing;

@@ -9,8 +9,7 @@ mod system;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::LazyLock;
 
 use suture_builder::Database;
@@ -23,11 +22,9 @@ use self::digests::Digests;
 pub use self::scripts::{leads_service, runs_script};
 use self::settings::Settings;
 use self::system::System;
+use crate::origin::{DELETED, identity, root};
+pub use crate::origin::{is_of_system, name};
 use crate::{engine, files, processes};
-
-/// The suffix that the kernel adds to the path of a removed or replaced file.
-const DELETED: &str = " (deleted)";
-const STATUS: &str = "var/lib/dpkg/status";
 
 /// A service of this machine.
 #[derive(Debug, Clone)]
@@ -66,17 +63,6 @@ pub fn services(pids: &[i32]) -> Vec<Running> {
     }
     digests.save().unwrap_or_else(|error| tracing::debug!("the digests of files can't be cached: {error}"));
     running
-}
-
-/// The name by which settings choose a process. A service may rename its processes, but not their file.
-pub fn name(pid: i32) -> String {
-    let own = process::name(pid);
-    let file =
-        process::program(pid).ok().and_then(|path| Some(path.file_name()?.to_str()?.replace(DELETED, "")));
-    // Debian's redis-server is a link to a file with another name.
-    let is_command =
-        ["/usr/bin", "/usr/sbin"].iter().any(|place| root(pid).join(&place[1..]).join(&own).is_symlink());
-    file.filter(|_| !is_command).unwrap_or(own)
 }
 
 fn of_system(mut system: System<'_>, pids: &[i32], in_container: bool) -> Vec<Running> {
@@ -138,28 +124,7 @@ fn usage(pids: &[i32]) -> BTreeMap<String, u64> {
     all.map(|(name, used)| (name.to_owned(), used.next_power_of_two())).into()
 }
 
-/// Whether a process runs this system's packages. A container has its own. A chrooted daemon, such
-/// as haproxy or postfix, runs the system's.
-pub fn is_of_system(pid: i32) -> bool {
-    let root = root(pid);
-    let is_outside = |program: PathBuf| {
-        root.join(program.to_string_lossy().trim_start_matches('/').trim_end_matches(DELETED))
-            .symlink_metadata()
-            .is_err()
-    };
-    identity(&root) == identity(Path::new("/"))
-        || !root.join(STATUS).exists() && process::program(pid).is_ok_and(is_outside)
-}
-
 /// The build-id of a program or a library on disk.
 pub fn build_id(file: &Path) -> Option<String> {
     suture_elf::notes::identity(&files::read_regular_up_to(file, "the program", 4 << 30).ok()?)?.build_id
-}
-
-fn root(pid: i32) -> PathBuf {
-    format!("/proc/{pid}/root").into()
-}
-
-fn identity(path: &Path) -> Option<(u64, u64)> {
-    fs::metadata(path).map(|file| (file.dev(), file.ino())).ok()
 }

@@ -19,9 +19,9 @@ use super::{Request, Survey, installed};
 use crate::Voice;
 use crate::machine::daemons;
 use crate::patches::make::Maker;
-use crate::patches::restart::Remade;
 use crate::patches::{reason, rehearse};
 use crate::scan::Data;
+use crate::updates::Remade;
 
 /// The full update of one daemon.
 #[derive(Serialize)]

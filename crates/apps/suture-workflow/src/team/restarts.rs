@@ -17,8 +17,8 @@ use suture_transport::OperatorClient;
 use super::member::Member;
 use super::propose::{IDS_MAX, Needs, Proposed, Terms};
 use crate::patches::make::Maker;
-use crate::patches::restart::Remade;
 use crate::patches::{reason, rehearse};
+use crate::updates::Remade;
 
 /// The proposals of live patches for a service, the newest first.
 fn live<'f>(fleet: &'f FleetView, service: &Service) -> Vec<&'f Proposal> {

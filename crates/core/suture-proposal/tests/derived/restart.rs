@@ -7,7 +7,7 @@ use suture_proposal::advisories::Advisories;
 use suture_proposal::restart::{Constraints, Planner};
 
 /// Each file has components at version 1.0.0. Each fix has a component and its versions from and to. The first is open.
-fn changes(ecosystem: Ecosystem, files: &[&[&str]], fixes: &[[&str; 3]], patched: &[&str]) -> Vec<String> {
+fn changes(ecosystem: Ecosystem, jars: &[&[&str]], fixes: &[[&str; 3]], patched: &[&str]) -> Vec<String> {
     let mut advisories = Advisories::default();
     for (number, [name, introduced, fixed]) in fixes.iter().enumerate() {
         let advisory = json!({ "id": format!("CVE-2099-100{number}"), "affected": [{
@@ -28,7 +28,7 @@ fn changes(ecosystem: Ecosystem, files: &[&[&str]], fixes: &[[&str; 3]], patched
         ..LoadedFile::default()
     };
     let planner = Planner {
-        service: &Service { files: files.iter().map(file).collect(), ..Service::default() },
+        service: &Service { files: jars.iter().map(file).collect(), ..Service::default() },
         ecosystem,
         advisories: &advisories,
         updates: &[],
@@ -42,14 +42,14 @@ fn changes(ecosystem: Ecosystem, files: &[&[&str]], fixes: &[[&str; 3]], patched
 
 #[test]
 fn the_jars_of_one_release_move_together_and_past_later_vulnerabilities() {
-    let files: [&[&str]; 4] = [&["org.a:core"], &["org.a:util"], &[":unrecorded"], &["org.b:other"]];
+    let jars: [&[&str]; 4] = [&["org.a:core"], &["org.a:util"], &[":unrecorded"], &["org.b:other"]];
     let fixes =
         [["org.a:core", "0", "1.0.1"], ["org.a:util", "1.0.1", "1.0.2"], ["org.b:other", "0", "1.1.0"]];
     assert_eq!(
-        changes(Ecosystem::Maven, &files[..3], &fixes, &[]),
+        changes(Ecosystem::Maven, &jars[..3], &fixes, &[]),
         ["org.a:unrecorded 1.0.2", "org.a:core 1.0.2", "org.a:util 1.0.2"]
     );
-    assert_eq!(changes(Ecosystem::Maven, &[files[0], files[3]], &fixes, &[]), ["org.a:core 1.0.1"]);
+    assert_eq!(changes(Ecosystem::Maven, &[jars[0], jars[3]], &fixes, &[]), ["org.a:core 1.0.1"]);
     assert_eq!(changes(Ecosystem::Maven, &[&["org.b:shaded", "org.a:core"]], &fixes, &[]), [""; 0]);
 }
 

@@ -17,11 +17,11 @@ use crate::tree;
 use crate::wrappers::quoted;
 
 /// The name of the standard library, whose versions are those of the toolchain.
-pub(super) const STANDARD: &str = "std";
+pub(crate) const STANDARD: &str = "std";
 const FETCH_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// Whether a text can be the path or the version of a module. It is then no option, and leaves no directory.
-pub(super) fn is_path(text: &str) -> bool {
+pub(crate) fn is_path(text: &str) -> bool {
     let is_part = |part: &str| {
         part.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_')
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+".contains(&byte))
@@ -30,7 +30,7 @@ pub(super) fn is_path(text: &str) -> bool {
 }
 
 /// Has Go fetch a module, and returns its directory.
-pub(super) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> {
+pub(crate) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> {
     let name = format!("{module}@{version}");
     let failed =
         |said: &dyn std::fmt::Display| GoError::NoModule { name: name.clone(), said: said.to_string() };
@@ -61,7 +61,7 @@ pub(super) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> 
 }
 
 /// Reads a version with or without its prefix. Before 1.21, the first release of a line of Go had two numbers.
-pub(super) fn number(module: &str, version: &str) -> Result<Version, GoError> {
+pub(crate) fn number(module: &str, version: &str) -> Result<Version, GoError> {
     let bare = version.trim_start_matches("go").trim_start_matches('v');
     Version::parse(bare).or_else(|_| Version::parse(&format!("{bare}.0"))).map_err(|_| GoError::NoModule {
         name: format!("{module}@{version}").escape_debug().to_string(),
@@ -70,7 +70,7 @@ pub(super) fn number(module: &str, version: &str) -> Result<Version, GoError> {
 }
 
 /// A version as Go writes it.
-pub(super) fn spelt(module: &str, version: &Version) -> String {
+pub(crate) fn spelt(module: &str, version: &Version) -> String {
     format!("{}{version}", if module == STANDARD { "go" } else { "v" })
 }
 

@@ -25,12 +25,12 @@ const FLAGS: [&str; 6] = ["-asmflags", "-buildmode", "-gcflags", "-ldflags", "-t
 /// The package of a program that was built from a list of files.
 const FROM_FILES: &str = "command-line-arguments";
 /// The first line of a written `go.mod`.
-pub(super) const MODULE: &str = "module twin\n";
+pub(crate) const MODULE: &str = "module twin\n";
 
 /// How a Go program was built.
 #[derive(Debug, Clone, Copy)]
 pub struct Recipe<'d> {
-    pub(super) info: GoBuildInfo<'d>,
+    pub(crate) info: GoBuildInfo<'d>,
     /// The linker's options for what the file lacks. In older versions, they move its tables.
     stripping: [Option<&'static str>; 2],
     /// The runtime's table of functions, which has the names of the source files.
@@ -116,7 +116,7 @@ impl<'d> Recipe<'d> {
     }
 
     /// The variables that select the toolchain and the files of a package.
-    pub(super) fn variables(&self) -> Result<Vec<String>, BuildError> {
+    pub(crate) fn variables(&self) -> Result<Vec<String>, BuildError> {
         let recorded =
             self.info.settings().filter(|(name, _)| VARIABLES.contains(name) && !name.ends_with("FLAGS"));
         let word = |(name, value)| super::flags::is_allowed(name, value).then(|| format!("{name}={value}"));
@@ -133,12 +133,12 @@ impl<'d> Recipe<'d> {
     }
 
     /// Whether it was built from a list of files, and so has no main module.
-    pub(super) fn is_from_files(&self) -> bool {
+    pub(crate) fn is_from_files(&self) -> bool {
         self.info.package() == Some(FROM_FILES)
     }
 
     /// The main package, or the files that were named in its place. Those are linked last.
-    pub(super) fn arguments(&self) -> Vec<String> {
+    pub(crate) fn arguments(&self) -> Vec<String> {
         if !self.is_from_files() {
             return Vec::from_iter(self.info.package().map(str::to_owned));
         }

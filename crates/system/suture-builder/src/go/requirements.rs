@@ -20,7 +20,7 @@ const READ_TIMEOUT: Duration = Duration::from_mins(5);
 /// A `go.mod`, as `go mod edit -json` prints it.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(super) struct GoMod {
+pub(crate) struct GoMod {
     go: Option<String>,
     require: Option<Vec<Module>>,
     replace: Option<Vec<Replace>>,
@@ -44,7 +44,7 @@ struct Replace {
 }
 
 impl GoMod {
-    pub(super) fn of(module: &str, version: &str) -> Result<Self, BuildError> {
+    pub(crate) fn of(module: &str, version: &str) -> Result<Self, BuildError> {
         let file = fetch(module, version)?.join("go.mod");
         if !file.exists() {
             return Ok(Self::default());
@@ -62,7 +62,7 @@ impl GoMod {
     }
 
     /// The lines that Go honours only in a main module, for one that builds this release with Go 1.`toolchain`.
-    pub(super) fn main_lines(&self, toolchain: u64) -> Vec<String> {
+    pub(crate) fn main_lines(&self, toolchain: u64) -> Vec<String> {
         let language = super::versions::minor(self.go.as_deref().unwrap_or_default()).max(20);
         let stated = self
             .go_debug
@@ -82,7 +82,7 @@ impl GoMod {
     }
 
     /// The first version of Go that builds it.
-    pub(super) fn language(&self) -> Option<semver::Version> {
+    pub(crate) fn language(&self) -> Option<semver::Version> {
         super::modules::number(STANDARD, self.go.as_ref()?).ok()
     }
 

@@ -1,65 +1,17 @@
 //! Fetches or builds the fixed releases of a service, and packs them with the running ones.
 
+mod go;
+
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use serde::{Deserialize, Serialize};
-use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
+use suture_fleet_api::software::{Ecosystem, LoadedFile};
 
-use crate::{BuildError, Contents, go, package};
-
-/// The request for a full update. All of its components are of one ecosystem.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Order {
-    /// The files that get new versions.
-    pub files: Vec<Replacement>,
-    /// All files of the service, which must fit the new ones. Without any, that is not checked.
-    pub beside: Vec<LoadedFile>,
-    /// Whether the update is only for this machine, whose installed files are then the way back.
-    pub is_local: bool,
-    /// A directory with packages that the archives lack.
-    pub sources: Option<PathBuf>,
-    /// Where downloads are kept.
-    pub cache: PathBuf,
-    /// Why nothing of the program is critical.
-    pub none_critical: Option<String>,
-    /// The file to write.
-    pub output: PathBuf,
-}
-
-/// One running file.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Replacement {
-    /// Its path in the service.
-    pub path: String,
-    /// Its build-id.
-    pub build: String,
-    /// Where this machine has it, if it is a program.
-    pub copy: Option<PathBuf>,
-    /// Its components that change, each with the new version.
-    pub changes: Vec<(Component, String)>,
-}
-
-/// The answer to an [`Order`].
-#[derive(Debug, Serialize, Deserialize)]
-pub enum Packed {
-    /// The update is written. These are its new programs and jars, unless they are in packages.
-    Written(Vec<LoadedFile>),
-    /// These changes can't be made, each for its reason.
-    Rejected(Vec<((Component, String), String)>),
-    /// The others need this change too.
-    Needs(Component, String),
-}
-
-pub(crate) fn failed<E: Into<Box<dyn std::error::Error + Send + Sync>>>(why: E) -> BuildError {
-    BuildError::doing("making the full update")(std::io::Error::other(why))
-}
+use crate::release::failed;
+pub use crate::release::{Order, Packed, Replacement};
+use crate::{BuildError, Contents, package};
 
 impl Order {
-    pub(crate) fn changes(&self) -> impl Iterator<Item = &(Component, String)> + Clone {
-        self.files.iter().flat_map(|file| &file.changes)
-    }
-
     /// Carries it out.
     pub fn run(&self, on_step: &mut dyn FnMut(&str)) -> Result<Packed, BuildError> {
         let work = tempfile::tempdir().map_err(failed)?;
@@ -71,7 +23,7 @@ impl Order {
             (Some(Ecosystem::Maven), _) => package::fetch_jars(self, &sides)?,
             (Some(Ecosystem::Go), [program]) => {
                 sides = sides.map(|side| side.join(super::file_name(program.path.as_ref())));
-                go::release::build(program, &sides, on_step)?
+                go::build(program, &sides, on_step)?
             }
             _ => return Err(failed("it takes Debian packages, jars or one Go program")),
         };

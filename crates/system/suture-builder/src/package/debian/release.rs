@@ -10,7 +10,7 @@ use suture_fleet_api::software::Component;
 use super::apt;
 use crate::interrupt::Watch;
 use crate::package::{tool, watched};
-use crate::update::release::{Order, Packed, failed};
+use crate::release::{Order, Packed, failed};
 use crate::{BuildError, Origins, PackageError};
 
 /// Puts the old packages into the first directory, and the new ones into the second.

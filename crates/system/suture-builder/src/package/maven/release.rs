@@ -9,7 +9,7 @@ use suture_classes::jar::Jar;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 
 use super::{Coordinates, coordinates, copy_dependencies};
-use crate::update::release::{Order, Packed, Replacement, failed};
+use crate::release::{Order, Packed, Replacement, failed};
 use crate::{BuildError, Contents};
 
 type Files = BTreeMap<String, Vec<u8>>;

@@ -16,7 +16,7 @@ use suture_os::process::{self, Stat};
 
 use super::{Installation, unwritable};
 use crate::engine::engine;
-use crate::software;
+use crate::origin;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 const SHELLS: [&str; 3] = ["sh", "dash", "bash"];
@@ -51,7 +51,7 @@ impl Installation<'_> {
         }
         for found in pids.iter().flat_map(|pid| engine().examine(*pid)) {
             let name = format!("{} ({})", process::name(found.pid), found.pid);
-            if !software::is_of_system(found.pid) {
+            if !origin::is_of_system(found.pid) {
                 return Err(format!("{name} runs in a container; update its image"));
             }
             for (index, build) in
@@ -109,7 +109,7 @@ pub fn units(pids: &[i32]) -> Result<Vec<String>, String> {
         // A unit that was made from an init script has no main process, and its daemon is a child of systemd.
         let main = shown.stdout.text().trim().parse::<i32>().ok()?.max(1);
         let is_own = |other: &i32| {
-            *other == 1 || pids.contains(other) || SHELLS.contains(&software::name(*other).as_str())
+            *other == 1 || pids.contains(other) || SHELLS.contains(&origin::name(*other).as_str())
         };
         std::iter::successors(Some(*pid), parent)
             .take_while(is_own)

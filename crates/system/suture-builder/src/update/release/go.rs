@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use semver::Version;
 use suture_fleet_api::software::Component;
 
-use super::modules::{STANDARD, fetch, is_path, number, spelt};
-use super::recipe::{MODULE, Recipe};
-use super::requirements::GoMod;
+use crate::go::modules::{STANDARD, fetch, is_path, number, spelt};
+use crate::go::recipe::{MODULE, Recipe};
+use crate::go::requirements::GoMod;
 use crate::isolated::Isolated;
 use crate::package::{tool, watched};
+use crate::release::{Packed, Replacement, failed};
 use crate::scratch::Scratch;
-use crate::update::release::{Packed, Replacement, failed};
 use crate::wrappers::FlagMode;
 use crate::{BuildError, Builds, Order, artifact, command, environment};
 
@@ -24,7 +24,7 @@ struct Versions {
 }
 
 /// Writes the running program to the first path, and the new one to the second.
-pub(crate) fn build(
+pub(super) fn build(
     program: &Replacement,
     sides: &[PathBuf; 2],
     on_step: &mut dyn FnMut(&str),

@@ -11,9 +11,9 @@ use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::restart::{Constraints, Planner};
 use suture_proposal::update::{Fate, Fates, Target, Update};
 
-use super::make::Maker;
 use crate::ecosystems::Job;
 use crate::machine::{long_way, scratch};
+use crate::patches::make::Maker;
 use crate::scan::{Data, Scanner};
 
 /// Each attempt rules out a version or raises one.

@@ -18,8 +18,8 @@ macro_rules! embedded {
 }
 
 const REWRITER: [(&str, &str); 7] =
-    embedded!("../../rewriter": "edits" "fields" "load" "main" "storage" "uses" "variables");
-const SHADOW: [(&str, &str); 7] = embedded!("../../../../../hooks/go/shadow": "mark_1_22" "mark_1_23" "profiled" "shadow" "weak" "weak_1_24" "weak_1_25");
+    embedded!("../rewriter": "edits" "fields" "load" "main" "storage" "uses" "variables");
+const SHADOW: [(&str, &str); 7] = embedded!("../../../../hooks/go/shadow": "mark_1_22" "mark_1_23" "profiled" "shadow" "weak" "weak_1_24" "weak_1_25");
 
 /// What the author says about new state.
 #[derive(Debug, Default)]
