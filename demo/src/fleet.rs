@@ -77,7 +77,7 @@ impl Demo<'_> {
         require(self.probe()? == [NODES, NODES], "both holes must be open at first")?;
         println!("\nA security fix: {}", FIX.title);
         self.roll_out(&FIX, "completed")?;
-        require(self.probe()? == [0, NODES], "the fix has not closed its hole everywhere")?;
+        require(self.probe()? == [0, NODES], "the fix has not closed its vulnerability everywhere")?;
         println!("\nA second fix, built without the first: {}", SECOND.title);
         self.roll_out(&SECOND, "completed")?;
         require(self.probe()? == [0, 0], "a hole is open after the second fix")?;

@@ -19,7 +19,7 @@ machine() {
   types ann@solo "sudo systemctl restart $unit" 0 && soon has_fix solo 1
   machines stop && boot solo && soon has_fix solo 1
   types ann@solo "sudo suture fix $unit --yes --probation 2s" 0 patched
-  types ann@solo 'sudo suture fix --undo' 0 'took back'
+  types ann@solo 'sudo suture fix --undo' 0 'reverted'
   if ! is_up solo || has_fix solo 1; then fail 'the daemon is not as before'; fi
   machines stop
 }
@@ -48,11 +48,11 @@ team() {
   boot_nodes
   for ((number = 1; number <= nodes; number++)); do joins $number; done
   types ann@node1 'sudo suture fix' 5 'suture propose'
-  types ann@office 'suture exposure' 1 'nobody has scanned'
+  types ann@office 'suture exposure' 1 'has not been scanned'
 }
 
 proposal() {
-  types ann@office "suture propose $unit --risk n/a" 2 'no answer'
+  types ann@office "suture propose $unit --risk n/a" 2 'not an answer'
   # The builder works on the same update, and must not take the place of her answer.
   types ann@office "(until suture approve | grep -q $cve; do sleep 0.2; done; sudo suture builder --once --soak 3s) &
     suture propose $unit --soak 3s --risk 'Clients may notice.' || { kill \$!; exit 1; }; wait" 0 'can go live' 'suture approve'

@@ -9,7 +9,7 @@ has_fix() { answers "$1" $port 'GET /missing HTTP/1.0\r\n\r\n' "fix$2"; }
 
 no_update() {
   types ann@office 'suture propose' 0 'No new security update'
-  types ann@office 'suture exposure' 0 'No security update waits'
+  types ann@office 'suture exposure' 0 'No security update is pending'
   publish 1
 }
 

@@ -134,7 +134,9 @@ impl Patch {
         let checks = answer["checks"].as_array().ok_or("the rehearsal has no checks")?.len();
         say(
             "rehearsed",
-            &format!("{name} passes {checks} checks: its probe shows a hole, and none with the patch"),
+            &format!(
+                "{name} passes {checks} checks: its probe shows the vulnerability, and none with the patch"
+            ),
         );
         Ok(())
     }

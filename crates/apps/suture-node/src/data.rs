@@ -205,7 +205,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         for (script, why) in [
             ("true", "has written nothing"),
-            ("mkdir $SUTURE_CHECKPOINT; exit 3", "`sh` ended with exit status 3"),
+            ("mkdir $SUTURE_CHECKPOINT; exit 3", "`sh` failed with exit status 3"),
         ] {
             assert!(save(directory.path(), &saving(script), &[]).unwrap_err().to_string().contains(why));
             assert_eq!(directory.path().read_dir().unwrap().count(), 0);

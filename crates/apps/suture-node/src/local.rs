@@ -45,7 +45,7 @@ impl LocalUpdate<'_> {
         match result? {
             UpdateResult::Done(notes) => Ok(notes),
             UpdateResult::Failed(why) | UpdateResult::Down(why) => Err(why),
-            UpdateResult::Kept => Err("the update has no way back".to_owned()),
+            UpdateResult::Kept => Err("the update can't be rolled back".to_owned()),
         }
     }
 }

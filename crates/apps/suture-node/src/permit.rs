@@ -202,7 +202,7 @@ fn permit_in_fleet(question: &Question<'_>, dark: bool, point: Option<&Point>) -
         return Ok(());
     }
     let unsigned = |why: &str| {
-        Failure::refused("a patch of the class `replicated` goes on only for a signed point")
+        Failure::refused("a patch of the class `replicated` is applied only for a signed activation point")
             .with_code("no-point")
             .why(&why)
     };

@@ -21,7 +21,10 @@ pub(crate) fn conclude(setup: &Setup<'_>, summary: &mut Summary) {
         listed(&others.iter().cloned().collect::<Vec<_>>(), 4)
     );
     let gaps = [
-        (!has_probe, "nothing has shown that the patch closes the hole; add a `probe` to the rehearsal file"),
+        (
+            !has_probe,
+            "nothing has shown that the patch fixes the vulnerability; add a `probe` to the rehearsal file",
+        ),
         (has_probe && !others.is_empty(), unnamed.as_str()),
         (
             has_probe && !has("old-connections"),

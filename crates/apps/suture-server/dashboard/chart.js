@@ -6,7 +6,7 @@ import { badge, time } from "./parts.js";
 /** @import { GateView, Point } from "./types.js" */
 
 const SERIES = /** @type {const} */ (["canary", "control", "bound"]);
-const ACTIONS = { tell: "only tells", hold: "holds on failure", "roll-back": "rolls back on failure" };
+const ACTIONS = { tell: "only warns", hold: "holds on failure", "roll-back": "rolls back on failure" };
 const figure = new Intl.NumberFormat("en", { maximumSignificantDigits: 3, notation: "compact" }).format;
 
 /** @param {GateView} gate */

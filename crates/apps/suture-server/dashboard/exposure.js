@@ -19,7 +19,7 @@ const ROWS_MAX = 200;
 export function exposureCard({ vulnerabilities, scan }) {
   const rows = vulnerabilities.filter((each) => !["accepted", "not-affected"].includes(state(each)));
   const none = scan
-    ? "No security update waits for what was checked."
+    ? "No security update is pending for the software that was checked."
     : "The server has no scan of the fleet, so vulnerabilities may be open.";
   return card(
     "Exposure",

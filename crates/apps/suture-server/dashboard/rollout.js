@@ -45,7 +45,7 @@ export function rolloutView(rollout, log, choice, may) {
     notice("warn", "Risks", rollout.warnings ?? []),
     notice(
       "warn",
-      "A rollback concerns other fixes",
+      "A rollback affects other fixes",
       (rollout.on_rollback ?? []).filter((text) => !rollout.alarms.includes(text)),
     ),
     consensus.length > 0 && h("div.gates", {}, consensus),

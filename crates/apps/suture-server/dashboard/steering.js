@@ -38,9 +38,9 @@ const COMMANDS = {
     fits: ({ activation }) => activation?.progress === "arming" || activation?.progress === "committed",
   },
   "roll-back": {
-    effect: "The nodes run the old code again. A hole that the patch closed is open again.",
+    effect: "The nodes run the old code again. A vulnerability that the patch fixed is open again.",
     ofUpdate:
-      "The nodes install the old version, and their services restart in turn. The hole is open again.",
+      "The nodes install the old version, and their services restart in turn. The vulnerability is open again.",
     fits: ({ state, activation, method }) =>
       state !== "planned" &&
       state !== "rolled-back" &&

@@ -80,7 +80,7 @@ pub fn run(
 fn settings(path: &Path, recipe: &Recipe) -> Result<Table, Failure> {
     if recipe.probe.trim().is_empty() {
         return Err(Failure::usage(format!("the recipe `{}` has no `probe`", path.display())).help(
-            "add a command that ends with 1 while the service is vulnerable, and with 0 once it is safe",
+            "add a command that exits with 1 while the service is vulnerable, and with 0 once it is safe",
         ));
     }
     let file = path.with_file_name(REHEARSAL);
@@ -114,7 +114,7 @@ fn update<'r>(recipes: impl Iterator<Item = &'r Recipe>, running: &Path) -> Resu
             .find(|part| is_meant(&part.name) && recipe.serves(&recipe.component, &part.version));
         let mut from = found.cloned().ok_or_else(|| {
             Failure::usage(format!(
-                "`{path}` has no version of {} that the recipe for {} serves",
+                "`{path}` has no version of {} that the recipe for {} supports",
                 recipe.component, recipe.advisory
             ))
             .help("give --running another file, or correct `component` and `serves`")

@@ -277,7 +277,7 @@ impl Request<'_> {
         let member =
             finding.daemons().into_iter().find(|own| !self.members && daemons::is_member(own, running));
         let grouped = member.map(|own| {
-            format!("{} may be in a consensus group, whose margin only `suture propose` keeps; --members patches it anyway", own.name)
+            format!("{} may be in a consensus group, whose quorum margin only `suture propose` protects; --members patches it anyway", own.name)
         });
         let mut tried = BTreeSet::new();
         for (target, step) in finding
@@ -305,7 +305,7 @@ impl Request<'_> {
     /// Refuses a machine whose policy asks for a review.
     pub fn require_ungoverned() -> Result<(), Failure> {
         trust_dir::find(None).map_or(Ok(()), |directory| {
-            Err(Failure::refused("this machine takes only reviewed patches")
+            Err(Failure::refused("this machine accepts only reviewed patches")
                 .why(&format!("it has the trust root `{}`", directory.display()))
                 .help("`suture propose` makes one, and `suture fix --dry-run` lists the vulnerabilities"))
         })

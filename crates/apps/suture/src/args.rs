@@ -61,8 +61,8 @@ pub(crate) use statements::StatementsArgs;
 
 /// Patch running Linux programs without a restart
 ///
-/// On one machine, `sudo suture fix` closes the holes for which there is an update. A team begins with
-/// `suture init`. The other commands are their single steps, and serve your own programs and fixes.
+/// On one machine, `sudo suture fix` patches the vulnerabilities that have an update. For a team, start
+/// with `suture init`. Use the other commands to run each step manually, or to patch your own programs.
 #[derive(Debug, Parser)]
 #[command(name = "suture", version, max_term_width = 100)]
 pub(crate) struct Arguments {
@@ -149,8 +149,8 @@ pub(crate) enum Command {
 ///
 /// `suture build` adds them by itself.
 ///
-/// The verdict is HOT if a running process can take the change. Otherwise it is FULL UPDATE: the
-/// answer names each reason and what to do about it, no delta is written, and the exit code is 3.
+/// The verdict is HOT if the change can be applied to a running process. Otherwise it is FULL UPDATE: the
+/// output names each reason and what to do about it, no delta is written, and the exit code is 3.
 #[derive(Debug, Args)]
 pub(crate) struct DiffArgs {
     /// The build that runs
@@ -182,7 +182,7 @@ pub(crate) struct ComparisonArgs {
     /// Keep or overwrite the live value of a variable whose initial value changed
     ///
     /// Without this option such a change is refused. If a new variable may be the successor of one
-    /// that is gone, `keep` says that it is, and `overwrite` that it starts anew. Can be repeated.
+    /// that is gone, `keep` says that it is, and `overwrite` that it is reinitialised. Can be repeated.
     #[arg(long, value_name = "NAME=keep|overwrite")]
     pub(crate) data: Vec<DataChoice>,
 
@@ -210,7 +210,7 @@ pub(crate) struct ComparisonArgs {
     /// such as "raft_*" and "src/consensus/*", or `none = "REASON"` if nothing is critical. Tables
     /// below it, such as `[critical.protocol]`, are separate groups.
     ///
-    /// The answer lists the call paths between critical code and the change. Without such a file, or
+    /// The output lists the call paths between critical code and the change. Without such a file, or
     /// with a pattern that fits nothing, policies treat the change as the strictest consensus class.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) critical: Option<PathBuf>,
@@ -306,11 +306,11 @@ pub(crate) struct PsArgs {
 
 /// Check whether a program or a process is ready for patches
 ///
-/// For a file, the answer says what it lacks for making a delta, and which functions can't be
+/// For a file, the output says what it lacks for making a delta, and which functions can't be
 /// replaced while it runs. The exit code is 3 if no delta can be made, so that the tests of a project
 /// can check each release.
 ///
-/// For a process, the answer also says whether it can be patched. The exit code is 4 if not.
+/// For a process, the output also says whether it can be patched. The exit code is 4 if not.
 #[derive(Debug, Args)]
 pub(crate) struct DoctorArgs {
     /// An executable, a shared library, or the id of a process
@@ -329,11 +329,11 @@ pub(crate) struct DoctorArgs {
 /// Apply a patch to running processes
 ///
 /// Suture stops the threads of a process for a moment and examines their stacks. If no thread is in a
-/// function that the patch replaces, the new code is switched on. Otherwise the process goes on, and
-/// Suture tries again until --timeout. A process that refuses stays unchanged, and the answer says why.
+/// function that the patch replaces, the new code is switched on. Otherwise the process keeps running, and
+/// Suture tries again until --timeout. A process that refuses stays unchanged, and the output says why.
 ///
-/// The policy of this machine is asked first, with the statements in FILE.intoto.jsonl. The exit code
-/// is 5 if it says no; `suture policy check FILE` shows the reasons.
+/// The policy of this machine is checked first, with the statements in FILE.intoto.jsonl. The exit code
+/// is 5 if it refuses; `suture policy check FILE` shows the reasons.
 #[derive(Debug, Args)]
 pub(crate) struct ApplyArgs {
     /// The delta, or a bundle
@@ -352,7 +352,7 @@ pub(crate) struct ApplyArgs {
 
     /// Replace earlier patches of the same program, unless this patch is based on them
     ///
-    /// Old and new patches are exchanged in one stop, so that the unpatched code never runs. The answer
+    /// Old and new patches are exchanged in one stop, so that the unpatched code never runs. The output
     /// names the fixes that are dropped.
     #[arg(long, conflicts_with = "dark")]
     pub(crate) replace: bool,
@@ -363,7 +363,7 @@ pub(crate) struct ApplyArgs {
 
 /// Switch an applied patch on or off
 ///
-/// The patch stays in the process, so this is the fastest way back to the old code, and forth again.
+/// The patch stays in the process, so this is the fastest way to switch between the old and the new code.
 #[derive(Debug, Args)]
 pub(crate) struct ToggleArgs {
     /// The delta or bundle, or the id of the delta or the beginning of the id
@@ -430,7 +430,7 @@ pub(crate) struct TargetArgs {
     #[command(flatten)]
     pub(crate) processes: ProcessArgs,
 
-    /// All processes that the patch concerns, as far as you may examine them
+    /// All processes that the patch applies to and that you may examine
     #[arg(long, conflicts_with = "ProcessArgs")]
     pub(crate) all: bool,
 }
@@ -474,7 +474,7 @@ pub(crate) struct CompletionsArgs {
 #[derive(Debug, Args)]
 #[command(hide = true)]
 pub(crate) struct ManPagesArgs {
-    /// A directory that is there
+    /// An existing directory
     #[arg(value_hint = ValueHint::DirPath)]
     pub(crate) directory: PathBuf,
 }

@@ -75,7 +75,7 @@ impl fmt::Display for Refusal {
                 write!(f, "a threshold of {threshold} percent is not allowed: choose {THRESHOLD_MIN} to 100")
             }
             Self::BelowActive(active) => {
-                write!(f, "version {active} is active and can't be taken back: activate a higher version")
+                write!(f, "version {active} is active and can't be rolled back: activate a higher version")
             }
             Self::BelowFloor(floor) => {
                 write!(f, "the version is below the node's floor: choose version {floor} or a higher one")

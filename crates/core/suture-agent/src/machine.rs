@@ -297,7 +297,7 @@ impl Agent {
             known.refusals.remove(digest);
         }
         effects.push(Effect::Remember);
-        report(effects, true, format!("`{}` is taken back: {why}", self.file(digest)));
+        report(effects, true, format!("`{}` is reverted: {why}", self.file(digest)));
     }
 
     fn retry(&mut self, name: &str, effects: &mut Vec<Effect>) {

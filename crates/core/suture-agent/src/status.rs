@@ -83,7 +83,7 @@ impl BundleStatus {
         let probation = match self.probation {
             Probation::Before => ", is checked before it is applied",
             Probation::Running => ", on probation",
-            Probation::Failed => ", taken back",
+            Probation::Failed => ", reverted",
             Probation::None | Probation::Passed => "",
         };
         format!("on in {patched} of {} processes{fixed}{probation}", self.processes.len())
@@ -117,7 +117,7 @@ impl Agent {
         };
         let (why, help) = match (&bundle.verdict, failure) {
             (_, Some(why)) => (
-                Some(format!("it was taken back: {why}")),
+                Some(format!("it was reverted: {why}")),
                 Some(format!("`suture agent retry {}` tries it again", bundle.file)),
             ),
             (Verdict::Refused { why, help, .. }, None) => (Some(why.clone()), help.clone()),

@@ -98,7 +98,7 @@ pub enum ContentsError {
         expected: String,
     },
     /// A delta whose report lists a different number of functions than it replaces.
-    #[error("{name} replaces {replaced} functions, but its report tells of {reported}")]
+    #[error("{name} replaces {replaced} functions, but its report lists {reported}")]
     Unreported {
         /// Its member.
         name: MemberName,

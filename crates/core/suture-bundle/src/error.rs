@@ -99,7 +99,7 @@ pub enum BundleError {
         offset: usize,
     },
     /// Data after the end of the archive.
-    #[error("the bundle ends at offset {offset:#x}, but the file goes on")]
+    #[error("the bundle ends at offset {offset:#x}, but the file has more data")]
     Trailing {
         /// Where the bundle ends.
         offset: usize,

@@ -61,7 +61,7 @@ impl Input {
     pub fn question(self) -> &'static str {
         match self {
             Self::InKev => "Is it in the KEV catalogue? (answered by --kev FILE)",
-            Self::Exposed => "Can strangers reach the affected systems over public networks?",
+            Self::Exposed => "Can outsiders reach the affected systems over public networks?",
             Self::Automatable => "Can an attacker automate every step up to exploitation?",
             Self::TechnicalImpact => "Does an exploit give partial or total control of the software?",
             Self::Exploitation => "Is it exploited: not at all, by a public proof of concept, or actively?",

@@ -17,7 +17,7 @@ use crate::values::{Digest, Line, Moment, Prose};
 pub const TIMELINE_BYTES_MAX: usize = 16 << 20;
 /// Maximum number of events.
 pub const ACTS_MAX: usize = 100_000;
-const HELP: &str = "a timeline only grows: take the file back from version control, and don't edit it";
+const HELP: &str = "a timeline only grows: restore the file from version control, and don't edit it";
 
 /// One event in the timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -189,7 +189,7 @@ fn renaming<'s>(old: &Classes, new: &Classes, suffix: &'s str, findings: &mut Fi
         };
         let what = if *action == DataAction::Overwrite {
             renaming.static_field(new, [class, &field.name, &field.descriptor]);
-            "begins anew for the code of this jar; reflection, other jars and copies of it keep the old value"
+            "is reinitialised for the code of this jar; reflection, other jars and copies of it keep the old value"
         } else {
             "keeps its live value"
         };

@@ -60,7 +60,7 @@ pub(crate) fn cover_bases(
             }
         }
         for field in meta.report.data.iter().filter(|own| own.writable) {
-            findings.notes.insert(format!("{}, which a base patch has added, begins anew", field.name));
+            findings.notes.insert(format!("{}, which a base patch has added, is reinitialised", field.name));
         }
     }
 }

@@ -183,7 +183,7 @@ impl Scenario {
                 Action::Steer { order: Order::Activate, .. }
                     if !file.irreversible && step.refused.is_none() =>
                 {
-                    Err("an activation can't be taken back; write `irreversible = true` at the top".into())
+                    Err("an activation can't be rolled back; write `irreversible = true` at the top".into())
                 }
                 Action::Wait(_) | Action::Steer { .. } => needs_rollout,
                 Action::Inject(fault) => {

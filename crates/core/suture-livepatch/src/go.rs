@@ -209,7 +209,7 @@ pub fn before_switch(
                 goroutines::preempted_in(&Runtime { memory, ..runtime }, forbidden, threads, roster)?
         {
             return Err(Refusal::RuntimeBusy(format!(
-                "a goroutine may go on in the first bytes of {function}"
+                "a goroutine may resume in the first bytes of {function}"
             )));
         }
         let own = register::writes(&runtime, module)?;

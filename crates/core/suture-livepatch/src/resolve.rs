@@ -104,7 +104,7 @@ pub enum ResolveError {
     #[error("several modules have it, and it is unknown which one this process binds to")]
     Ambiguous,
     /// The dynamic linker does not know the module, or does not tell which others it sees.
-    #[error("the dynamic linker does not list the module, so which libraries it uses can't be told")]
+    #[error("the dynamic linker does not list the module, so which libraries it uses can't be determined")]
     Unlisted,
     /// A table does not conform to the System V ABI.
     #[error("a module of the process is damaged: {what}")]

@@ -175,7 +175,7 @@ fn signed(digest: Digest, statements: &[u8], root: &TrustRoot) -> Rows {
                 if !result.passed.iter().any(|check| check == "hole-closed") {
                     rows.push((
                         Assumed,
-                        "the fix closes the hole; the rehearsal had no probe that shows it".to_owned(),
+                        "the vulnerability is fixed; the rehearsal had no probe that shows it".to_owned(),
                     ));
                 }
             }

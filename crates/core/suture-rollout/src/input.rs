@@ -116,7 +116,7 @@ pub enum Refusal {
     #[error("the reason is empty; say why the node is skipped or rescued")]
     NoReason,
     /// The input names a generation or term that this server can't outrank.
-    #[error("another server has led since this one began; only the current leader may go on")]
+    #[error("another server has led since this one began; only the current leader may continue")]
     Superseded,
     /// The event at this index doesn't fit those before it.
     #[error("event {0} doesn't fit the events before it; check that the log is complete and of this plan")]

@@ -80,7 +80,7 @@ fn bands(total: u128) -> Vec<Band> {
     let mut bands = vec![
         Band { from: 0, meaning: "below one third: an attack can still commit" },
         Band { from: blocking, meaning: "from one third: an attack can't commit, but it stalls the chain" },
-        Band { from: deciding, meaning: "above two thirds: the chain goes on under attack" },
+        Band { from: deciding, meaning: "above two thirds: the chain keeps running under attack" },
     ];
     if blocking >= deciding {
         bands.remove(1);

@@ -143,7 +143,7 @@ impl fmt::Display for Blocker {
             Self::Gate(gate, reason) => write!(f, "gate {gate} has not passed: {reason}"),
             Self::Silent(node) => write!(f, "{node} doesn't report; repair or retire it"),
             Self::Differs(node) => write!(f, "the patch on {node} isn't as ordered; look at its agent"),
-            Self::CannotRollBack(node) => write!(f, "{node} couldn't take the patch back; repair or skip it"),
+            Self::CannotRollBack(node) => write!(f, "{node} couldn't revert the patch; repair or skip it"),
             Self::Exhausted(node, reason) => {
                 write!(f, "{node} failed too often ({reason}); retry, rescue or skip it")
             }

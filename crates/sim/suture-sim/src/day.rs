@@ -136,7 +136,7 @@ impl World<'_> {
                     is_given_up(hole) || hole.base().is_some_and(is_given_up),
                     || {
                         format!(
-                            "{} opens the hole of {} on {}",
+                            "{} opens the vulnerability of {} on {}",
                             applied.name(),
                             hole.name(),
                             machine.peer.node

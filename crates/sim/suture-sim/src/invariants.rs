@@ -150,7 +150,7 @@ impl Invariants {
             Action::RollBack if !book.is_proven => book.is_taken_back,
             Action::Hold | Action::RollBack => book.is_stopped || book.is_taken_back,
         };
-        Invariant::Response.require(is_met, || format!("{cause}, and the rollout goes on"))
+        Invariant::Response.require(is_met, || format!("{cause}, and the rollout continues"))
     }
 
     /// Checks an order that reaches a node.

@@ -157,7 +157,7 @@ impl<'a> World<'a> {
             machine.has_run_new && (is_taken_back || machine.runs() == Some(Version::Old))
         };
         Invariant::Migration.require(!self.script.method.is_one_way() || count(&is_harmed) == 0, || {
-            "a migration is taken back".to_owned()
+            "a migration is rolled back".to_owned()
         })
     }
 

@@ -74,7 +74,7 @@ pub enum BuildError {
         error: io::Error,
     },
     /// The user's command failed.
-    #[error("the build command, run {which}, ended with {status}:\n{last_lines}")]
+    #[error("the build command, run {which}, failed with {status}:\n{last_lines}")]
     CommandFailed {
         /// Which of the two builds.
         which: &'static str,
@@ -222,8 +222,7 @@ impl BuildError {
             Self::Go(error) => error.help(),
 Self::Port(error) => error.help().to_owned(),
             Self::SameArtifact { .. } => {
-                "see that the build compiles what the fix changes and links it into this program; another program or library may have \
-                 the hole"
+                "see that the build compiles what the fix changes and links it into this program; another program or library may have the vulnerability"
                     .to_owned()
             }
         }

@@ -90,5 +90,5 @@ fn digest(files: &Files) -> String {
 /// The error for an unusable policy at `path`.
 pub(crate) fn unusable(path: &Path, why: impl std::fmt::Display) -> ChannelError {
     let what = format!("the trust policy in `{}`", path.display());
-    ChannelError::input(what, why, "mend it, and put it in with `suture channel add --policy`")
+    ChannelError::input(what, why, "fix it, and add it with `suture channel add --policy`")
 }

@@ -292,7 +292,7 @@ fn check_order(patches: &[Patch]) -> Result<(), Refusal> {
         let is_there = |id: &&String| below.iter().any(|own| own.id == **id && (own.is_on || !patch.is_on));
         if let Some(base) = patch.bases.iter().find(|id| !is_there(id)) {
             let why = format!("the patch {:.16} lies on {base:.16}, which would be missing or off", patch.id);
-            return Err(Refusal::new("order", why, "apply a base first, and take it back last"));
+            return Err(Refusal::new("order", why, "apply a base first, and revert it last"));
         }
         for other in below.iter().filter(|other| !patch.bases.contains(&other.id)) {
             if let Some(host) = other.hosts.iter().find(|host| patch.hosts.contains(host)) {

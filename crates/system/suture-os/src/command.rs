@@ -43,7 +43,7 @@ pub enum Error {
     #[error("printed more than {} MiB", OUTPUT_BYTES_MAX >> 20)]
     Output,
     /// It has failed. The text is the end of its output.
-    #[error("ended with {}{}", .0.to_string().replace(':', ""), .1)]
+    #[error("failed with {}{}", .0.to_string().replace(':', ""), .1)]
     Failed(ExitStatus, String),
 }
 
@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn a_failure_is_quoted_although_a_background_job_keeps_the_output_open() {
         let error = shell("sleep 1000 & echo why >&2; exit 3", LONG, Leftovers::Kill).succeed().unwrap_err();
-        assert_eq!(error.to_string(), "ended with exit status 3: why");
+        assert_eq!(error.to_string(), "failed with exit status 3: why");
     }
 
     #[test]

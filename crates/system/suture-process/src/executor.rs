@@ -424,7 +424,9 @@ impl<'p, 'j> Executor<'p, 'j> {
         let live = address_space.live_stack(self.target, thread.tid(), registers).alone();
         let guarded = match address_space.guarded(self.target) {
             Ok(guarded) => guarded,
-            Err(error) => return Some(format!("what thread {} is in can't be told: {error}", thread.tid())),
+            Err(error) => {
+                return Some(format!("what thread {} is in can't be determined: {error}", thread.tid()));
+            }
         };
         match stack_check::judge(guarded, registers, &live, &address_space.unwinder()) {
             Verdict::Clear => None,

@@ -52,7 +52,7 @@ impl Probe {
             status if status.success() => Ok(None),
             status if says_hole => Ok(Some(self.child.ended(status))),
             status => {
-                Err(format!("{}; it must end with 0 (safe) or 1 (vulnerable)", self.child.ended(status)))
+                Err(format!("{}; it must exit with 0 (safe) or 1 (vulnerable)", self.child.ended(status)))
             }
         }
     }

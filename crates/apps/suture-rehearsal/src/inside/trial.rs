@@ -159,7 +159,7 @@ impl<'j> Run<'j> {
     fn hole_shown(&mut self) -> Result<String, Fault> {
         let probe = Probe::start(&mut self.service)?;
         self.observed.probe_holds = probe.holds();
-        Ok(probe.finish(&mut self.service)?.ok_or_else(|| "`probe` shows no hole".to_owned())?)
+        Ok(probe.finish(&mut self.service)?.ok_or_else(|| "`probe` shows no vulnerability".to_owned())?)
     }
 
     /// Opens the connections of a probe that goes on later.
@@ -186,12 +186,12 @@ impl<'j> Run<'j> {
         self.hold()?;
         self.operate("apply")?;
         self.safe()?;
-        Ok("`probe` shows no hole, and the service still answers".to_owned())
+        Ok("`probe` shows no vulnerability, and the service still answers".to_owned())
     }
 
     fn old_connections(&mut self) -> Result<String, Fault> {
         self.release(1)?;
-        Ok("`probe` shows no hole on a connection from before the patch".to_owned())
+        Ok("`probe` shows no vulnerability on a connection from before the patch".to_owned())
     }
 
     fn applied_again(&mut self) -> Result<String, Fault> {
@@ -202,7 +202,7 @@ impl<'j> Run<'j> {
         self.release(2)?;
         self.safe()?;
         self.note_obstacle();
-        Ok("`probe` shows no hole after a revert, more load and a second apply".to_owned())
+        Ok("`probe` shows no vulnerability after a revert, more load and a second apply".to_owned())
     }
 
     /// Gives the fixed build the requests that the patched copy had.
@@ -215,7 +215,7 @@ impl<'j> Run<'j> {
             return Ok("it serves the load".to_owned());
         }
         self.safe()?;
-        Ok("it serves the load, and `probe` shows no hole".to_owned())
+        Ok("it serves the load, and `probe` shows no vulnerability".to_owned())
     }
 
     fn hole_returns(&mut self) -> Result<String, Fault> {

@@ -33,7 +33,7 @@ pub(super) fn control(settings: &Settings, builds: &[String]) -> Result<Observed
         observed.checks.push(Check::new(
             "hole-shown",
             true,
-            service.probe()?.ok_or("`probe` shows no hole without the update")?,
+            service.probe()?.ok_or("`probe` shows no vulnerability without the update")?,
         ));
     }
     Ok(observed)
@@ -61,7 +61,7 @@ pub(super) fn cycle(settings: &Settings, paths: &Paths) -> Result<Observed, Stri
             || passes(
                 "hole-closed",
                 service.probe().and_then(|how| how.map_or(Ok(()), Err)),
-                "`probe` shows no hole",
+                "`probe` shows no vulnerability",
             ))
     {
         passes(

@@ -38,7 +38,7 @@ impl Replica {
         if let Some(mut followed) = followed.filter(|followed| followed.journal.size() <= size) {
             match self.finish(&mut followed, &signed, lease) {
                 Ok(()) => {
-                    tracing::info!(entries = size, "the server goes on from what it has followed");
+                    tracing::info!(entries = size, "the server continues from what it has followed");
                     let unchecked = followed.journal.blocks(0, size);
                     return Ok((followed, unchecked));
                 }

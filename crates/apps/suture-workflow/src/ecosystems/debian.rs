@@ -81,7 +81,7 @@ impl Registry for Debian {
         let [from, to] = [&job.from.version, job.to]
             .map(|version| version.rsplit_once('-').map_or(version, |(upstream, _)| upstream));
         (from != to && !job.supply.new_releases && !job.target.is_jar()).then(|| {
-            "the update is another upstream release, which seldom goes live; --new-releases tries it"
+            "the update is another upstream release, which can rarely be patched live; --new-releases tries it"
                 .to_owned()
         })
     }

@@ -64,7 +64,7 @@ pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec
     let names: Vec<_> = pids.iter().flat_map(of_pid).chain(target.map(str::to_owned)).collect();
     for kept in all.into_iter().rev().map(Kept) {
         let failed = |why: String| {
-            Failure::by_target(format!("the update in {} can't be taken back", kept.0.display()))
+            Failure::by_target(format!("the update in {} can't be rolled back", kept.0.display()))
                 .why(&why)
                 .help("remove the cause, and run this again")
         };

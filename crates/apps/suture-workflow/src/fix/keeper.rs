@@ -253,7 +253,7 @@ impl Keeper {
                 Err(format!("process {} still has it. {why}", left.pid))
             };
             wait(PATIENCE, is_out).map_err(|why| {
-                Failure::by_target("the patch can't be taken back yet")
+                Failure::by_target("the patch can't be reverted yet")
                     .why(&why)
                     .help("the agent keeps trying; run this again")
             })?;

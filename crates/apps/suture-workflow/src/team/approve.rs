@@ -219,7 +219,7 @@ impl Review<'_> {
                 .with_code("not-reproduced")
                 .why(why)
                 .help(format!(
-                    "if the fault is the proposal's, run `suture approve {} --refuse REASON`",
+                    "if the proposal is at fault, run `suture approve {} --refuse REASON`",
                     self.name
                 ))
         };

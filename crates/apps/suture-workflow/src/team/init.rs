@@ -101,7 +101,7 @@ impl Founding<'_> {
         let tables: String = people.iter().map(|(name, key)| arrival(name, PERSON, key, now())).collect();
         let root = format!("schema = 1\n{tables}{}", arrival("builder", BUILDER, &builder.public, now()));
         TrustRoot::parse(&root).map_err(|error| {
-            Failure::usage("these people make no trust root")
+            Failure::usage("these people can't form a trust root")
                 .why(&error.what)
                 .help("each needs a key and a name of their own; see --me and --reviewer NAME=FILE")
         })?;
@@ -170,7 +170,7 @@ impl Founding<'_> {
         }
         if let Some(name) = names.first() {
             std::net::ToSocketAddrs::to_socket_addrs(&(name.as_str(), 0)).map_err(|error| {
-                Failure::usage(format!("the name `{name}` leads to no machine"))
+                Failure::usage(format!("the name `{name}` does not resolve to an address"))
                     .why(&error)
                     .help("give --name the host name or address at which the nodes reach this one")
             })?;

@@ -109,7 +109,7 @@ pub fn as_node(
     require_root("join")?;
     let (daemons, tables) = recognise(invitation, names, ask, voice)?;
     daemons::parsed(&tables).map_err(|why| {
-        Failure::usage("the agent can't look after all of these daemons")
+        Failure::usage("the agent can't manage all of these daemons")
             .why(&why)
             .help("choose some with --daemon")
     })?;
@@ -168,7 +168,7 @@ fn require_unedited() -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::usage(format!("{DEFAULT_SETTINGS} has settings of your own"))
-        .help("move it away, or take over what `suture join --dry-run` prints"))
+        .help("move it away, or copy the settings that `suture join --dry-run` prints"))
 }
 
 /// The `consensus` keys of an earlier `join`, and the answer to one question about the other `unknown` daemons.
@@ -248,7 +248,7 @@ fn recognise(
         signals.extend(daemons::signals(&daemon));
         if !daemons::fit(&signals) {
             signals.truncate(known);
-            voice.note(&format!("{name} gets no signals, because the node has as many as it may"));
+            voice.note(&format!("{name} gets no signals, because the node has reached its limit of signals"));
         }
         let consensus =
             if role == Role::Unknown { answers.get(&name).copied() } else { Some(role == Role::Member) };

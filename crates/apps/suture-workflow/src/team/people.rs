@@ -124,7 +124,7 @@ impl Member<'_> {
         let amendment =
             Amendment { parent: digest(root.as_bytes()), summary: summary.clone(), at, text: tables(at)? };
         let new = TrustRoot::parse(&(root + &amendment.text)).map_err(|error| {
-            Failure::usage("the trust root can't take this change")
+            Failure::usage("this change to the trust root is not possible")
                 .why(&error.what)
                 .help("`suture people list` shows it; a new key needs a new name")
         })?;
@@ -132,7 +132,7 @@ impl Member<'_> {
             new.principals().iter().filter(|own| own.roles.contains(&Role::Commander) && own.left.is_none());
         if commanders.count() < SIGNERS {
             return Err(Failure::refused(
-                "one person would be left, who could change the trust root no more",
+                "only one person would be left, and one person can't change the trust root",
             )
             .help("`suture people add` another first"));
         }

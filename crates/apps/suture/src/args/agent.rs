@@ -5,16 +5,16 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueHint};
 use suture_node::{DEFAULT_SETTINGS, DEFAULT_STATE};
 
-/// Keep the patches of this machine as its settings say
+/// Keep this machine's processes patched according to the agent's settings
 ///
 /// The agent applies the bundles of a folder or of a channel to all processes that need them, as far as
 /// the policy of this machine allows it, and again when a program is restarted. A patch that is new here
-/// is on probation: if a check fails or the program crashes, the agent takes it back.
+/// is on probation: if a check fails or the program crashes, the agent reverts it.
 ///
 /// With --server, it joins a fleet. The server says which bundles to switch on and off, and the trust
 /// root of this machine still decides whether they may run.
 ///
-/// Without a command, it runs until it is told to stop. Patches stay in place then.
+/// Without a command, it runs until it is stopped. Patches stay in place then.
 #[derive(Debug, Args)]
 pub(crate) struct AgentArgs {
     #[command(subcommand)]

@@ -78,7 +78,7 @@ pub(crate) struct BuildArgs {
     #[arg(long, value_name = "PATH", requires = "modules")]
     pub(crate) only: Vec<PathBuf>,
 
-    /// End with 0 if another version leaves the file as it is
+    /// Exit with 0 if another version leaves the file as it is
     #[arg(long, conflicts_with_all = ["patch", "commits", "prepare"])]
     pub(crate) if_changed: bool,
 

@@ -54,7 +54,7 @@ pub(crate) struct ListArgs {
 
 /// Run scenarios, and keep their reports in the fleet's log
 ///
-/// A drill harms the fleet on purpose. It then heals its faults and takes its rollouts back, also
+/// A drill harms the fleet on purpose. It then heals its faults and rolls its rollouts back, also
 /// after Ctrl-C. The exit code is 1 if a drill failed or was interrupted. It is 2 if a scenario is not
 /// applicable, and with --all only if none is.
 #[derive(Debug, Args)]
@@ -64,7 +64,7 @@ pub(crate) struct RunArgs {
     #[arg(value_name = "SCENARIO")]
     pub(crate) scenarios: Vec<String>,
 
-    /// Run all scenarios; those that can't be taken back come last
+    /// Run all scenarios; those that can't be rolled back come last
     #[arg(long)]
     pub(crate) all: bool,
 

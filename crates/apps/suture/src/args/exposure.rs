@@ -6,10 +6,11 @@ use super::connection::ConnectionArgs;
 
 /// Show where in a fleet a vulnerability is still open
 ///
-/// Each process is exposed, patched live, fixed in its build, or unknown. Only what the nodes report
-/// counts, not what they were told. The exit code is 5 if a process is exposed. Otherwise it is 1 if
-/// one is unknown, or if something is not checked, also when a vulnerability is named. Findings that are
-/// accepted or not affected don't count. Those that the distribution has deferred count only if named.
+/// Each process is exposed, patched live, fixed in its build, or unknown. The result is based on what the
+/// nodes report, not on the orders sent to them. The exit code is 5 if a process is exposed. Otherwise it
+/// is 1 if one is unknown, or if something is not checked, also when a vulnerability is named. Findings
+/// that are accepted or not affected don't count. Findings that the distribution has deferred count only
+/// if you name them.
 #[derive(Debug, Args)]
 pub(crate) struct ExposureArgs {
     /// An id or alias of a vulnerability, a case, a rollout, or the beginning of a bundle's digest [default: all]

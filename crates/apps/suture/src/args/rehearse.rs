@@ -8,11 +8,11 @@ const FILE: &str = r#"The rehearsal file (a shell runs the commands):
   version = 1
   copy = ["server", "data", "checks"]  # relative to this file, or absolute
   start = "./server --data data"       # the build without the fix
-  ready = "checks/ping"                # repeated until it ends with 0
+  ready = "checks/ping"                # repeated until it exits with 0
   warm_up = "checks/replay"            # optional
   load = "checks/replay"               # must print the same with and without the patch
   tests = "checks/all"                 # optional; must pass with and without the patch
-  probe = "checks/hole"                # 0: safe; 1, or a crash of the service: vulnerable
+  probe = "checks/vuln"                # 0: safe; 1, or a crash of the service: vulnerable
                                        # it may call $HOLD after connecting, to test old connections
   verifies = ["CVE-2099-0001"]         # what the probe tests, if the bundle closes more than one
   # Optional: a snapshot from before the patch must load after it, and the reverse.

@@ -8,9 +8,9 @@ use clap::{Args, Subcommand, ValueHint};
 
 use super::connection::{ConnectionArgs, Reason};
 
-/// Roll a bundle out over a fleet in stages, and steer the rollout
+/// Roll a bundle out over a fleet in stages, and control the rollout
 ///
-/// A command ends when the server has stored the request. `suture rollout watch` waits for the nodes.
+/// Each command returns when the server has stored the request. `suture rollout watch` waits for the nodes.
 ///
 /// The exit code is 4 if the request doesn't fit the state of the rollout, and 5 if your role or the
 /// policy doesn't allow it.
@@ -91,9 +91,9 @@ pub(crate) enum SteerCommand {
         /// The name of the gate
         gate: String,
     },
-    /// Stop for good; patched nodes keep the patch
+    /// Stop permanently; patched nodes keep the patch
     Abort(SteerArgs),
-    /// Take the patch back
+    /// Roll the patch back
     Rollback {
         #[command(flatten)]
         args: SteerArgs,
@@ -102,7 +102,7 @@ pub(crate) enum SteerCommand {
         #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = stage)]
         from_stage: usize,
 
-        /// Take it from all nodes at once, also if a consensus group can't spare them. For a full
+        /// Roll back all nodes at once, even if a consensus group can't spare them. For a full
         /// update, that restarts them all together
         #[arg(long, conflicts_with = "from_stage")]
         now: bool,
@@ -116,14 +116,14 @@ pub(crate) enum SteerCommand {
     Activate(PointArgs),
     /// Call an activation off; the nodes keep the patch and the old rule
     CallOff(SteerArgs),
-    /// Leave a node out, and take its patch back; needs --reason
+    /// Exclude a node, and revert its patch; needs --reason
     Skip(MemberArgs),
     /// Try a node again that was skipped or has used up its attempts
     Retry(MemberArgs),
-    /// Patch nodes that are unhealthy because of the very bug; needs --reason
+    /// Patch nodes that are unhealthy because of the bug that the patch fixes; needs --reason
     ///
     /// They get the patch in their turn, although their checks fail or they lag behind their consensus
-    /// group. A check that has failed before the patch is no harm until it has passed once. Gates,
+    /// group. A check that already failed before the patch is ignored until it has passed once. Gates,
     /// limits and the margin of each group still hold.
     Rescue {
         #[command(flatten)]
@@ -133,7 +133,7 @@ pub(crate) enum SteerCommand {
         #[arg(required = true, value_name = "NODE")]
         nodes: Vec<String>,
     },
-    /// Go on with a changed plan; the current stage begins anew
+    /// Continue with a changed plan; the current stage restarts
     Replace {
         #[command(flatten)]
         args: SteerArgs,
@@ -150,7 +150,7 @@ pub(crate) enum SteerCommand {
 /// How strictly a plan is held against the fleet.
 #[derive(Debug, Args)]
 pub(crate) struct FitArgs {
-    /// Only warn of names that fit nothing in the fleet, because nodes that join later will have them
+    /// Only warn about names that match nothing in the fleet, because nodes that join later will have them
     #[arg(long)]
     pub(crate) nodes_to_come: bool,
 }
@@ -196,7 +196,7 @@ pub(crate) struct MemberArgs {
 
 /// Upload a bundle with its statements, and plan its rollout
 ///
-/// The plan is checked as by `suture rollout check`. The answer lists the approvals that are present and
+/// The plan is checked as by `suture rollout check`. The output lists the approvals that are present and
 /// missing. The rollout can't start while one is missing.
 #[derive(Debug, Args)]
 pub(crate) struct CreateArgs {

@@ -7,10 +7,10 @@ use clap::{Args, Subcommand, ValueHint};
 
 /// Run the server of a fleet
 ///
-/// The server rolls bundles out over the agents of a fleet in stages, and takes back a patch that does
+/// The server rolls bundles out over the agents of a fleet in stages, and rolls back a patch that does
 /// harm. It serves the HTTP API and the dashboard.
 ///
-/// Without a command, it runs until it is told to stop. With --json, each line of its log is a JSON object.
+/// Without a command, it runs until it is stopped. With --json, each line of its log is a JSON object.
 #[derive(Debug, Args)]
 pub(crate) struct ServerArgs {
     #[command(subcommand)]

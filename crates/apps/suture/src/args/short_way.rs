@@ -8,13 +8,13 @@ use clap::{Args, Subcommand, ValueHint};
 
 use super::duration;
 
-/// Close the vulnerabilities of this machine's processes, without a restart
+/// Fix vulnerabilities in this machine's running processes, without a restart
 ///
-/// It lists the vulnerabilities that waiting updates fix, and asks once. Then it builds each update,
-/// applies what can go live, and watches the processes. An agent keeps the patches over restarts.
-/// For the rest it offers a full update, which only --restart carries out.
+/// Lists the vulnerabilities that pending updates fix, and asks for confirmation. Then builds each
+/// update, applies the fixes that can be patched live, and monitors the processes. An agent reapplies the
+/// patches after a restart. The other fixes need a full update, which is installed only with --restart.
 ///
-/// The exit code is 3 if a vulnerability stays open, and else 1 if something can't be checked.
+/// The exit code is 3 if a vulnerability stays open. Otherwise it is 1 if something can't be checked.
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "these are options")]
 pub(crate) struct FixArgs {
@@ -26,31 +26,33 @@ pub(crate) struct FixArgs {
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Don't ask
+    /// Don't ask for confirmation
     #[arg(short, long)]
     pub(crate) yes: bool,
 
-    /// Take the patches of `suture fix` back
+    /// Revert the patches that `suture fix` applied
     #[arg(long)]
     pub(crate) undo: bool,
 
-    /// For what can't go live, install the fixed release and restart the daemon's systemd unit
+    /// If a fix can't be patched live, install the fixed release and restart the daemon's systemd unit
     ///
-    /// If the new version fails, the old one is restored. With --undo, the last such update is taken back instead of the patches.
+    /// If the new version fails, the old one is restored. With --undo, the last such update is rolled
+    /// back, and the patches stay.
     #[arg(long)]
     pub(crate) restart: bool,
 
-    /// The same, with a shell command that restarts the daemon, or starts it if it is down
+    /// Like --restart, but with a shell command that restarts the daemon, or starts it if it is down
     #[arg(long, value_name = "COMMAND", requires = "target", conflicts_with = "undo", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) restart_with: Option<String>,
 
     /// Also patch members of consensus groups
     ///
-    /// Nothing then keeps the group's margin, or checks that patched and unpatched members agree.
+    /// Suture then neither protects the group's quorum margin nor checks that patched and unpatched
+    /// members agree.
     #[arg(long)]
     pub(crate) members: bool,
 
-    /// How long a new patch is watched
+    /// How long to monitor a new patch
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration::span)]
     pub(crate) probation: Duration,
 
@@ -85,8 +87,8 @@ pub(crate) struct SearchArgs {
 /// Where builds get their ingredients.
 #[derive(Debug, Args)]
 pub(crate) struct PlacesArgs {
-    /// What the archives lack: packages, sources, Go programs, recipes/, and NAME.rehearsal.toml [default:
-    /// /var/lib/suture/sources]
+    /// A directory with files that the archives lack: packages, sources, Go programs, recipes/, and
+    /// NAME.rehearsal.toml [default: /var/lib/suture/sources]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, hide_short_help = true)]
     pub(crate) sources: Option<PathBuf>,
 
@@ -101,8 +103,8 @@ pub(crate) struct PlacesArgs {
 
 /// Set up a fleet for a team: keys, trust root, server, builder and your login
 ///
-/// Run it as yourself on the machine that is to be the server. It uses sudo to start the services,
-/// and prints one line for the nodes and one for your colleagues.
+/// Run this command as your own user on the machine that will be the server. It uses sudo to start the
+/// services, and prints two `suture join` commands: one for the nodes and one for your colleagues.
 #[derive(Debug, Args)]
 pub(crate) struct InitArgs {
     /// A colleague's public SSH key (Ed25519); can be repeated
@@ -121,7 +123,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "ADDRESS", default_value = "0.0.0.0:7443")]
     pub(crate) listen: SocketAddr,
 
-    /// The name or address at which nodes reach it [default: the host name]
+    /// The name or address at which nodes reach the server [default: the host name]
     #[arg(long = "name", value_name = "HOST")]
     pub(crate) names: Vec<String>,
 
@@ -142,8 +144,8 @@ pub(crate) struct InitArgs {
 
 /// Make this machine a node of a fleet, or log in to one
 ///
-/// With the line for nodes, it recognises the daemons, writes the agent's settings and starts it. Run
-/// it again after you have installed another daemon. With the line for people, it logs you in.
+/// With a node token, this command detects the daemons, writes the agent's settings and starts the agent.
+/// Run it again after you install another daemon. With the token for people, it logs you in.
 #[derive(Debug, Args)]
 pub(crate) struct JoinArgs {
     /// The token of `suture init`, or `-` for standard input
@@ -153,7 +155,7 @@ pub(crate) struct JoinArgs {
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Look after only the processes with this name; can be repeated [default: all that listen on a port]
+    /// Manage only the processes with this name; can be repeated [default: all that listen on a port]
     #[arg(long = "daemon", value_name = "NAME")]
     pub(crate) daemons: Vec<String>,
 
@@ -164,10 +166,9 @@ pub(crate) struct JoinArgs {
 
 /// Build, rehearse and sign the security updates that the fleet lacks
 ///
-/// Each update becomes a proposal, and nothing runs until another person approves it. What can't go
-/// live is proposed as a full update. Builds of packages use sudo.
-/// The exit code is 3 if a vulnerability gets no live patch, and else 1 if
-/// something can't be checked.
+/// Each update becomes a proposal, and nothing runs until another person approves it. A fix that can't be
+/// patched live is proposed as a full update. Builds of packages use sudo. The exit code is 3 if a
+/// vulnerability gets no live patch. Otherwise it is 1 if something can't be checked.
 #[derive(Debug, Args)]
 pub(crate) struct ProposeArgs {
     /// A daemon with its libraries, a package or a CVE [default: all]
@@ -182,15 +183,15 @@ pub(crate) struct ProposeArgs {
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Propose an update anew that has a patch
+    /// Propose an update again, even if it already has a patch
     #[arg(long)]
     pub(crate) again: bool,
 
-    /// Your own plan, in place of one node, a quarter, all
+    /// Your own rollout plan, instead of the default stages: one node, a quarter of the nodes, all nodes
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with = "soak")]
     pub(crate) plan: Option<PathBuf>,
 
-    /// How long each stage is watched
+    /// How long to monitor each stage
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::span)]
     pub(crate) soak: Duration,
 
@@ -198,22 +199,24 @@ pub(crate) struct ProposeArgs {
     pub(crate) search: SearchArgs,
 }
 
-/// Read a proposal, build it again, sign it and start its rollout
+/// Review a proposal, rebuild it, sign it and start its rollout
 ///
-/// It shows the source change, what the patch touches, the rehearsal and what is assumed, and asks
-/// once. Nothing is signed unless your own build gives the same patch. Builds of packages use sudo.
+/// Shows the source change, the code that the patch affects, the rehearsal results and the assumptions,
+/// and asks for confirmation. Nothing is signed unless your own build gives the same patch. Builds of
+/// packages use sudo.
 ///
-/// The approval covers the full update that follows the patch. That restarts nothing before a window of its plan, or `suture rollout start`.
+/// The approval also covers the full update that follows the patch. That update restarts services only in
+/// a maintenance window of its plan, or after `suture rollout start`.
 #[derive(Debug, Args)]
 pub(crate) struct ApproveArgs {
-    /// The proposal, or its package or CVE; without it, the waiting ones are listed
+    /// The proposal, or its package or CVE; if omitted, the pending proposals are listed
     pub(crate) name: Option<String>,
 
-    /// Only show it
+    /// Only show the proposal
     #[arg(long, conflicts_with = "refuse")]
     pub(crate) dry_run: bool,
 
-    /// Don't ask
+    /// Don't ask for confirmation
     #[arg(short, long, requires = "name")]
     pub(crate) yes: bool,
 
@@ -231,8 +234,8 @@ pub(crate) struct ApproveArgs {
 
 /// Add, remove and list the people of a fleet
 ///
-/// A change counts when two people have each run the same command. The nodes check both signatures,
-/// and take it over by themselves.
+/// A change takes effect when two people have each run the same command. The nodes verify both
+/// signatures, and adopt the change automatically.
 #[derive(Debug, Args)]
 pub(crate) struct PeopleArgs {
     #[command(subcommand)]
@@ -242,7 +245,7 @@ pub(crate) struct PeopleArgs {
 /// What to do with the trust root.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PeopleCommand {
-    /// Let somebody propose, approve and steer
+    /// Allow a person to propose, approve and control rollouts
     Add {
         /// Their public SSH key
         #[arg(value_name = "[NAME=]KEY.pub")]
@@ -251,11 +254,11 @@ pub(crate) enum PeopleCommand {
         #[arg(long)]
         builder: bool,
     },
-    /// Let somebody sign no more
+    /// Revoke a person's right to sign
     Remove {
         /// Their name
         name: String,
-        /// What they have signed stops counting too
+        /// Also invalidate everything that they have signed
         #[arg(long)]
         stolen: bool,
     },
@@ -263,7 +266,7 @@ pub(crate) enum PeopleCommand {
     List,
 }
 
-/// Propose each new security update, and keep twins ready for the next
+/// Propose each new security update, and prebuild the installed versions for the next one
 ///
 /// It runs until it is stopped. Its key can't approve, so nothing that it builds runs without a person.
 #[derive(Debug, Args)]
@@ -276,7 +279,7 @@ pub(crate) struct BuilderArgs {
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration::span)]
     pub(crate) every: Duration,
 
-    /// Look once, and end
+    /// Check for updates once, and exit
     #[arg(long)]
     pub(crate) once: bool,
 
@@ -284,7 +287,7 @@ pub(crate) struct BuilderArgs {
     #[arg(long)]
     pub(crate) all_twins: bool,
 
-    /// How long each stage is watched
+    /// How long to monitor each stage
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::span)]
     pub(crate) soak: Duration,
 
@@ -296,7 +299,7 @@ pub(crate) fn answer(text: &str) -> Result<String, String> {
     if suture_proposal::is_answer(text) {
         Ok(text.trim().to_owned())
     } else {
-        Err("that is no answer; write a sentence".to_owned())
+        Err("this is not an answer; write a sentence".to_owned())
     }
 }
 

@@ -43,7 +43,7 @@ impl<'c> Connection<'c> {
             .or_else(|| variable("SUTURE_SERVER"))
             .or(login.as_ref().map(|own| own.server.clone()));
         let urls = urls.ok_or_else(|| {
-            missing("server", "give --server URL, or set SUTURE_SERVER; `suture join` logs you in for good. Without a fleet, `sudo suture fix --dry-run` lists the holes of this machine")
+            missing("server", "give --server URL, or set SUTURE_SERVER; `suture join` saves your login. Without a fleet, `sudo suture fix --dry-run` lists the vulnerabilities of this machine")
         })?;
         let ca = args
             .ca

@@ -43,9 +43,9 @@ fn text(view: &ExposureView, look: &Look) -> String {
     match (&view.scan, &view.unchecked) {
         _ if !view.vulnerabilities.is_empty() => {}
         (None, None) => page
-            .line("nobody has scanned the fleet yet, so vulnerabilities may be open; run `suture propose`"),
+            .line("the fleet has not been scanned yet, so vulnerabilities may be open; run `suture propose`"),
         (None, Some(_)) => {}
-        (Some(_), _) => page.line("No security update waits for what was checked."),
+        (Some(_), _) => page.line("No security update is pending for the software that was checked."),
     }
     let mut accepted = by_reason(view, |known| &known.accepted);
     accepted.extend(view.scan.iter().flat_map(|scan| scan.accepted.clone()));
@@ -172,7 +172,7 @@ fn vulnerability(own: &VulnerabilityView, has_gaps: bool, look: &Look) -> String
     }
     let open = own.processes.iter().filter(|process| process.state.is_open());
     if open.map(|process| u64::from(process.count)).sum::<u64>() < exposed + unknown {
-        page.prose(INDENT, "", Tone::Faint, &format!("`suture exposure {}` has all nodes", own.id));
+        page.prose(INDENT, "", Tone::Faint, &format!("`suture exposure {}` lists all nodes", own.id));
     }
     page.finish()
 }

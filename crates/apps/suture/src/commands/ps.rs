@@ -84,7 +84,7 @@ fn judge(processes: &mut [Process], args: &PsArgs, console: &Console) -> Result<
 
 fn text(Document { processes, report, .. }: &Document, look: &Look) -> String {
     const ID_DIGITS: usize = 12;
-    const UNFINISHED: &str = "an operation is under way or was cut short: apply, toggle or revert again";
+    const UNFINISHED: &str = "an operation is in progress or was interrupted: apply, toggle or revert again";
     let mut page = Page::new(*look);
     let cell = |text: &str, tone| (text.to_owned(), tone);
     let mut rows = Vec::new();

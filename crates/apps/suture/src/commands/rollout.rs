@@ -96,7 +96,7 @@ fn steer(server: &Connection<'_>, command: &SteerCommand, console: &Console) -> 
     let id = server.act(command.clone(), &args.reason)?;
     // The rollback has begun, whatever becomes of this question.
     let warnings = view(server, &args.rollout).map_or_else(
-        |failure| vec![format!("it is not known which other fixes this concerns: {}", failure.in_one_line())],
+        |failure| vec![format!("it is not known which other fixes this affects: {}", failure.in_one_line())],
         |view| view.on_rollback,
     );
     console.answer(&document(json!({ "id": id, "command": command, "warnings": warnings })), |look| {

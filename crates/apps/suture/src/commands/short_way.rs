@@ -63,8 +63,8 @@ fn ask(question: &str) -> String {
 
 fn confirm(question: &str, yes: bool, console: &Console) -> Result<bool, Failure> {
     if !yes && !console.may_ask() {
-        return Err(Failure::usage("nobody can be asked, and nothing was changed")
-            .help("give --yes to go on, or --dry-run to only look"));
+        return Err(Failure::usage("confirmation is needed, so nothing was changed")
+            .help("give --yes to continue, or --dry-run for a preview"));
     }
     Ok(yes || matches!(ask(&format!("{question} [y/N]")).to_lowercase().as_str(), "y" | "yes"))
 }

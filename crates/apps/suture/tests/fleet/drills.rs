@@ -159,7 +159,7 @@ fn a_good_patch_and_a_rollback_under_load_pass_and_are_kept_in_the_log() {
     assert_eq!(reports[0]["lacks"][0], "bundles.slow");
     assert_eq!(site.fleet.count("operator.report-drill"), 2);
     site.says(&["report"], 0, "rollback-under-load at small: passed, score 100");
-    site.says(&["report", "good-patch"], 0, "the hole is closed");
+    site.says(&["report", "good-patch"], 0, "the vulnerability is closed");
     site.says(&["list"], 0, "the target lacks bundles.slow");
 }
 

@@ -76,9 +76,9 @@ fn an_update_that_migrates_data_is_held_and_never_taken_back() {
     site.fleet.await_blocker("fix", "approv");
     let canary = site.services.iter().find(|service| service.answer() == "release").unwrap();
     kill(canary.pid(), Signal::SIGSEGV).unwrap();
-    site.fleet.await_blocker("fix", "migrates data, so it is held and not taken back");
+    site.fleet.await_blocker("fix", "migrates data, so it is held and not rolled back");
     let refusal = site.fleet.steer("fix", Steering::RollBackNow).unwrap_err();
-    assert!(refusal.message.contains("can't be taken back"), "{refusal}");
+    assert!(refusal.message.contains("can't be rolled back"), "{refusal}");
     assert_eq!(fs::read(canary.program()).unwrap(), fs::read(site.fleet.here.join("release")).unwrap());
     assert_eq!(site.restarts(), 1);
 }
@@ -90,7 +90,7 @@ fn a_migration_that_does_not_start_stays_until_a_person_has_repaired_it() {
     let service = &site.services[0];
     fs::write(service.node.here.join("refuse"), "").unwrap();
     site.fleet.roll_out("fix", QUICK);
-    let view = site.fleet.await_blocker("fix", "held and not taken back");
+    let view = site.fleet.await_blocker("fix", "held and not rolled back");
     assert_eq!((view.summary.patched, service.answer().as_str()), (0, ""));
     until(
         "the refusal",
@@ -124,7 +124,7 @@ fn a_wrong_digest_is_found_in_the_update_on_the_disk_and_in_the_staged_files() {
 
     service.replace_program("broken");
     site.fleet.roll_out("fix", APPROVED);
-    site.fleet.await_blocker("fix", "so the update has no way back to it");
+    site.fleet.await_blocker("fix", "so the update can't be rolled back to it");
     service.replace_program("service");
     site.fleet.await_blocker("fix", "approv");
     // Neither copy of the way back is trusted.

@@ -118,7 +118,7 @@ fn a_broken_setup_signs_nothing() {
     let here = project("rehearse-broken", GOOD);
     let cases: [(&[&str], i32, &str); 16] = [
         (&["start = 'echo only root may >&2'"], 2, "has left no process"),
-        (&["probe = 'true'"], 2, "`probe` shows no hole"),
+        (&["probe = 'true'"], 2, "`probe` shows no vulnerability"),
         (&["probe = './missing'"], 2, "exit status 127"),
         (
             &["copy = ['fixed', 'service', 'data']", "start = './fixed'"],

@@ -72,7 +72,7 @@ fn compatible_snapshots_and_the_longest_pause_are_signed() {
 fn a_snapshot_that_the_old_code_refuses_fails_backward() {
     let here = project("snapshots-newer", &[("/* KNOWN */ 1", "2"), ("/* WRITTEN */ 1", "2")]);
     let answer = rehearse(&here, 5, SNAPSHOT);
-    assert!(answer.to_string().contains("`snapshot.load` ended with exit status 1"), "{answer}");
+    assert!(answer.to_string().contains("`snapshot.load` failed with exit status 1"), "{answer}");
     assert_eq!(signed(&here).failed, BOTH[1..]);
 }
 

@@ -67,7 +67,9 @@ impl<'a> View<'a> {
         let SwitchOn::Activation { refusal, .. } = &self.bundle()?.switch_on else { return None };
         refusal.clone().or_else(|| {
             let why = self.assigned.arming.point().err()?;
-            Some(format!("a patch of the class `replicated` goes on only for a signed point, but {why}"))
+            Some(format!(
+                "a patch of the class `replicated` is applied only for a signed activation point, but {why}"
+            ))
         })
     }
 

@@ -125,7 +125,7 @@ impl View<'_> {
                 .work
                 .error
                 .clone()
-                .unwrap_or_else(|| "the update and its way back are being prepared".to_owned())
+                .unwrap_or_else(|| "the update and its rollback are being prepared".to_owned())
         };
         let unready = self.assigned.update.failure.clone().or_else(|| self.services().err());
         unready.or_else(|| self.is_unprepared().then(preparing)).or_else(|| self.member.unstored.clone())

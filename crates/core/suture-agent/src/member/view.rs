@@ -151,13 +151,13 @@ impl<'a> View<'a> {
                     || base.withheld_itself().is_some()
             };
             let base = bases.find(is_leaving)?;
-            Some(format!("its base patch, of the rollout `{}`, was taken back", base.assigned.rollout))
+            Some(format!("its base patch, of the rollout `{}`, was rolled back", base.assigned.rollout))
         })
     }
 
     fn withheld_itself(self) -> Option<String> {
         if let Some(why) = self.agent.memory.failure(&self.assigned.files.bundle) {
-            return Some(format!("the node has taken the patch back: {why}"));
+            return Some(format!("the node has reverted the patch: {why}"));
         }
         self.is_vetoed().then(|| "the `state` of a [[patch]] in the node's settings forbids it".to_owned())
     }

@@ -197,7 +197,7 @@ pub(crate) const QUESTIONS: &[DossierQuestion] = &[
     ),
     ask(
         "data.traces",
-        "what the old code has left behind that the patch does not remove: wrong values in caches, files, other nodes; and how they are found and mended (\"none\", with the reason)",
+        "what the old code has left behind that the patch does not remove: wrong values in caches, files, other nodes; and how they are found and repaired (\"none\", with the reason)",
         AUTHOR,
         |d| Answer::Text(&d.data.traces),
     ),
@@ -209,7 +209,7 @@ pub(crate) const QUESTIONS: &[DossierQuestion] = &[
     ),
     ask(
         "deployment.full_update",
-        "version that has the fix for good, and when the nodes are restarted into it: a hot patch ends with its process",
+        "version that has the permanent fix, and when the nodes are restarted into it: a hot patch ends with its process",
         OPERATOR,
         |d| Answer::Text(&d.deployment.full_update),
     )

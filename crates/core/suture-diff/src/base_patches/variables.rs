@@ -90,7 +90,7 @@ pub(super) fn check(
 fn ambiguous(delta: &Delta, symbol: u32) -> Refusal {
     let name = delta.symbols.get(symbol as usize).map_or("", |symbol| symbol.name.as_str());
     let message =
-        "an earlier patch added it, and which variable of the new build it is can't be told".to_owned();
+        "an earlier patch added it, and which variable of the new build it is can't be determined".to_owned();
     mismatch(
         name,
         message,

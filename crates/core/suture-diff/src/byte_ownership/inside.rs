@@ -34,7 +34,7 @@ pub(super) fn code(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Vec<Refusal>
     }
     let refusal = |(function, from): (EntityId, EntityId)| {
         let message = format!(
-            "`{}` jumps to a place in its middle, and would go on in the old code",
+            "`{}` jumps to a place in its middle, and would continue in the old code",
             names::demangle(side.entity(from).name)
         );
         let help = "restart with the new build";

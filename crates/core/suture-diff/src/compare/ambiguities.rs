@@ -31,7 +31,7 @@ fn refusal(
                 return None;
             }
             let message = format!(
-                "the builds have {} and {} variables of this name in one function, and which is which can't be told",
+                "the builds have {} and {} variables of this name in one function, and Suture can't determine which is which",
                 olds.len(),
                 news.len()
             );
@@ -50,7 +50,7 @@ fn refusal(
                 place(was)
             );
             let help = format!(
-                "leave name and place of the variable as they were, or say --data {0}=keep if it is the same, --data {0}=overwrite if it begins anew",
+                "leave name and place of the variable as they were, or say --data {0}=keep if it is the same, --data {0}=overwrite if it is reinitialised",
                 is.name
             );
             Some(unresolved(is, &message, &help))
@@ -61,7 +61,7 @@ fn refusal(
                 return None;
             }
             let message = format!(
-                "pointers in the process may lead to it, and which closure of the new build it is can't be told: one could be {}",
+                "pointers in the process may lead to it, and which closure of the new build it is can't be determined: one could be {}",
                 names::demangle(is.name)
             );
             let help = format!(

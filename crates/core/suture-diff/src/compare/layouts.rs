@@ -73,7 +73,7 @@ pub(super) fn compare<'a>(
     let mut variables = live_variables(same, changed);
     variables.objects.extend(objects.iter().map(place));
     let now = |name: &str| same.pairs.renumbered(name);
-    let compared = types::compare_in_units((old, new), &functions, &variables, &now, &same.pairs.units);
+    let compared = types::compare_layouts((old, new), &functions, &variables, &now, &same.pairs.units);
     if let Err(error) =
         compared.and_then(|all| found.judge(all, Search::new(same, [old, new]), same, options))
     {
@@ -91,7 +91,7 @@ fn why_types_unknown(which: &str, debug: &DebugInfo<'_>, address: u64) -> Option
     Some(match unit.filter(|unit| !unit.is_empty()) {
         Some(unit) => {
             format!(
-                "in the {which} build the debug information of {unit} does not tell the types that it deals with"
+                "in the {which} build the debug information of {unit} does not describe the types that it uses"
             )
         }
         None => format!("in the {which} build its source file was compiled without debug information"),

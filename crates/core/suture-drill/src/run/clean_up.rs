@@ -26,7 +26,7 @@ impl Drill<'_> {
                 self.take_back(&name).map_err(|why| format!("{name} may still be in effect: {why}"))
             });
         let taken_back = rollouts.collect();
-        self.sum_up("take the rollouts back", taken_back);
+        self.sum_up("roll the rollouts back", taken_back);
         if let Some(reset) = &self.target.reset {
             let reset = self.site.run(&reset.fill(&Values::new()), timeout);
             self.sum_up("reset the site", vec![reset.map(|_| String::new()).map_err(|why| why.to_string())]);

@@ -144,7 +144,7 @@ fn event(event: &Event) -> Option<String> {
             format!("the server paused the rollout: {}", signed.reason)
         }
         Event::Replaced(node) => format!("{node} starts afresh, because a machine has taken its name"),
-        Event::Recognized(node) => format!("{node} has what it had before, and goes on from there"),
+        Event::Recognized(node) => format!("{node} has what it had before, and continues from there"),
         Event::AttemptFailed(node, why) => format!("{node} didn't get the patch: {why}"),
         Event::StageStarted(stage) => format!("stage {} began", stage.saturating_add(1)),
         Event::Soaked(time) if time.is_zero() => "the stage has all of its nodes, and soaks".to_owned(),
@@ -163,7 +163,7 @@ fn event(event: &Event) -> Option<String> {
         Event::PatchRetired(true) => "the patch retired: all nodes run builds with the fix".to_owned(),
         Event::PatchRetired(false) => "the patch is needed again".to_owned(),
         Event::Raised(_, Action::Hold, text) => format!("the rollout waits for an operator, because {text}"),
-        Event::Raised(_, Action::RollBack, text) => format!("the patch is taken back, because {text}"),
+        Event::Raised(_, Action::RollBack, text) => format!("the patch is rolled back, because {text}"),
         Event::Acknowledged(_, text) => format!("also acknowledged: {text}"),
         Event::RollbackStarted(0) => "the rollback of all stages began".to_owned(),
         Event::RollbackStarted(stage) => format!("the rollback from stage {} began", stage.saturating_add(1)),
@@ -201,7 +201,7 @@ fn command(command: &Command) -> String {
         Command::IssueToken { role, expires, .. } => format!("made a token as {role}, until {expires:.0}"),
         Command::RevokeTokens(principal) => format!("revoked the tokens of {principal}"),
         Command::Propose(proposal) => format!("reports {}; {}", proposal.title, proposal.state()),
-        Command::Search(search) => format!("searched {} builds for updates", search.builds.len()),
+        Command::Search(search) => format!("scanned {} builds for updates", search.builds.len()),
         Command::Amend(amendment) => format!("signed a change of the trust root: {}", amendment.summary),
         Command::Audit => "asked for an audit of all nodes".to_owned(),
         Command::ScheduleDrill { scenario, schedule: Some(schedule) } => {

@@ -112,7 +112,7 @@ impl Fleet {
             Some(last) => format!("nobody has scanned the fleet since {:.0}; {SCAN_AGAIN}", last.at),
             None if logged.is_some() => format!("the database has lost the last scan; {SCAN_AGAIN}"),
             None if self.software.is_empty() && self.proposals.is_empty() => return None,
-            None => format!("nobody has scanned the fleet yet; {SCAN_AGAIN}"),
+            None => format!("the fleet has not been scanned yet; {SCAN_AGAIN}"),
         };
         Some([problem].into_iter().chain(search.iter().flat_map(|search| search.unchecked.clone())).collect())
     }

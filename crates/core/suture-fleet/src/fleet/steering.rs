@@ -59,7 +59,7 @@ impl Fleet {
         for other in self.rollouts.iter().filter(|other| other.bundle() == bundle) {
             if let Some(node) = nodes.iter().find(|node| other.assigned(node).is_some()) {
                 return Err(Conflict.because(format!(
-                    "rollout {} has this bundle for {node}; go on with that one, or roll it back first",
+                    "rollout {} has this bundle for {node}; continue that one, or roll it back first",
                     other.name
                 )));
             }

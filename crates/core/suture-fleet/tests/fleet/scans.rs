@@ -72,7 +72,7 @@ fn scanned(findings: &[(&str, &str, Impact)]) -> World {
     let mut world = World::new(&["a", "b"]);
     world.describe = |_, _, report| runs(report, service(&["old"]));
     world.run(1);
-    assert!(gaps(&world).contains("nobody has scanned the fleet yet"));
+    assert!(gaps(&world).contains("the fleet has not been scanned yet"));
     upload(&mut world, scan_of(&["old"], findings));
     world
 }

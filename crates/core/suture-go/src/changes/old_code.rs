@@ -97,7 +97,7 @@ fn unreachable_values(old: &Program<'_, '_>, id: Id, why: Option<Apart>) -> Refu
     };
     let cause = why.unwrap_or(Apart::Captures).cause();
     let message =
-        format!("it {cause}, and the process may keep it as a value, which would go on with the old code");
+        format!("it {cause}, and the process may keep it as a value, which would keep running the old code");
     let help = format!(
         "change only the function or only the code that takes its value, or {RESTART}; \
          if no such value outlives a call, say --ignore-symbol '{}'",

@@ -50,7 +50,8 @@ pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>, options: &Options) -> Types<'d>
                 && after.required().is_empty()
         };
         if !is_same && !is_explained && has_same_fields() {
-            let message = "the tags of its fields have changed, and reflection in the process goes on seeing the old ones";
+            let message =
+                "the tags of its fields have changed, and reflection in the process still sees the old ones";
             found.unless_compatible(name, RefusalCode::TypeLayoutChanged, message, options);
         } else if !is_same {
             let what = if after.required().is_empty() { "its fields" } else { "its methods" };

@@ -18,7 +18,7 @@ pub enum Fault {
     Overwritten,
     #[error("running {function}: {error}")]
     Call { function: String, error: String },
-    #[error("{function} had not returned after {waited:?}; thread {thread} goes on with it")]
+    #[error("{function} had not returned after {waited:?}; thread {thread} keeps running it")]
     CallPending { function: String, waited: Duration, thread: i32 },
     #[error("a function of the process raised signal {signal}")]
     CallCrashed { signal: i32 },
@@ -29,7 +29,7 @@ pub enum Fault {
         "{}; an earlier change could not be changed back{}, so that old and new code run beside each other: {}",
         reason(first),
         copy.map(|copy| format!(" in the copy at {copy:#x}")).unwrap_or_default(),
-        rollback.as_deref().map_or_else(|| "it can't be put back".to_owned(), reason)
+        rollback.as_deref().map_or_else(|| "it can't be restored".to_owned(), reason)
     )]
     Mixed { first: Box<End>, copy: Option<u64>, rollback: Option<Box<End>> },
     /// The step machine and its executor disagree.

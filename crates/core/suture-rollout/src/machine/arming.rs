@@ -174,12 +174,12 @@ impl Rollout {
         self.check_reversible()?;
         require(
             self.state.progress() != Some(Progress::Decided),
-            "the nodes have been told that the rule changes, and taking that back would split the group; \
+            "the nodes have been told that the rule changes, and a rollback would split the group; \
              roll out a new patch with a higher version of the feature",
         )?;
         require(
             !self.state.is_active() || !is_on(Guard::NoWayBack),
-            "the new rule is active, and taking it back would split the group; \
+            "the new rule is active, and a rollback would split the group; \
              roll out a new patch with a higher version of the feature",
         )
     }

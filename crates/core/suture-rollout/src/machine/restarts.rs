@@ -18,7 +18,7 @@ impl Rollout {
         let why = self.why_one_way().filter(|_| !self.state.members.values().all(Member::is_unpatched));
         why.map_or(Ok(()), |why| {
             Err(Refusal::Unsafe(format!(
-                "{why}, so it can't be taken back; abort the rollout, and roll out a later version"
+                "{why}, so it can't be rolled back; abort the rollout, and roll out a later version"
             )))
         })
     }
@@ -27,7 +27,7 @@ impl Rollout {
     pub(super) fn possible(&self, action: Action, text: String) -> (Action, String) {
         match self.why_one_way() {
             Some(why) if action == Action::RollBack => {
-                (Action::Hold, format!("{text}; {why}, so it is held and not taken back"))
+                (Action::Hold, format!("{text}; {why}, so it is held and not rolled back"))
             }
             _ => (action, text),
         }

@@ -44,13 +44,15 @@ impl World<'_> {
         let past = self.named(node).flat_map(|machine| &machine.past);
         let most = past.map(|then| then.closed[hole as usize]).max().unwrap_or(0);
         Invariant::Protection.require(claimed <= most, || {
-            format!("the hole of {name} counts as closed in {claimed} processes of {node}, and was in {most}")
+            format!("the vulnerability of {name} counts as closed in {claimed} processes of {node}, and was in {most}")
         })?;
         // The server needs time to find a clone, and can't know of a silent one.
         let can_know =
             self.named(node).count() == 1 || machine.is_heard() && self.named(node).all(Machine::is_steady);
         Invariant::OpenHoles.require(!open.is_empty() || !can_know || !machine.has_long_had(hole), || {
-            format!("the hole of {name} has long been open on {node}, and the exposure doesn't say so")
+            format!(
+                "the vulnerability of {name} has long been open on {node}, and the exposure doesn't say so"
+            )
         })
     }
 
@@ -65,7 +67,7 @@ impl World<'_> {
             format!("the status of {name} counts {claimed} protected nodes, and {} were", nodes.len())
         })?;
         Invariant::GoodPatch.require(!is_taken_back(status) || self.stopped.contains(&fix), || {
-            format!("{name} is taken back")
+            format!("{name} is rolled back")
         })
     }
 
@@ -83,7 +85,8 @@ impl World<'_> {
             for machine in
                 self.machines.iter().filter(|machine| machine.is_heard() && machine.has_long_had(fix))
             {
-                let what = || format!("the hole of {} stays open on {}", fix.name(), machine.peer.node);
+                let what =
+                    || format!("the vulnerability of {} stays open on {}", fix.name(), machine.peer.node);
                 let is_told = status.alarms.iter().any(|alarm| alarm.starts_with(&machine.peer.node));
                 Invariant::Alarm.require(is_told, || format!("{}, and no alarm says so", what()))?;
                 Invariant::Liveness.require(!is_plain || !machine.lacks_patch(fix), what)?;

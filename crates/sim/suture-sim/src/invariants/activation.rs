@@ -70,7 +70,7 @@ impl Invariants {
                 Ok(())
             }
             Request::RollBack(_) | Request::RollBackNow | Request::CallOff => Invariant::ActiveRule
-                .require(!self.book.is_active(), || "a way back is accepted after the activation".to_owned()),
+                .require(!self.book.is_active(), || "a rollback is accepted after the activation".to_owned()),
             _ => Ok(()),
         }
     }

@@ -39,7 +39,7 @@ impl Invariants {
         let silent = touched.find(|(node, _)| self.known.perhaps_fresh(*node, truth.now).is_none());
         silent.map_or(Ok(()), |(node, _)| {
             let what =
-                || format!("the rollout goes on, and the patched {} is silent", truth.scenario.name(node));
+                || format!("the rollout continues, and the patched {} is silent", truth.scenario.name(node));
             Invariant::Stops.require(false, what)
         })
     }
@@ -56,7 +56,7 @@ impl Invariants {
         let has_way_back =
             self.known.perhaps_fresh(node, truth.now).is_some_and(|evidence| evidence.has_way_back);
         Invariant::WayBack
-            .require(has_way_back, || format!("{} gets the patch without a way back", name()))?;
+            .require(has_way_back, || format!("{} gets the patch without a way to revert it", name()))?;
         let is_canary = book.stage == 0 || book.plan.stages[book.stage - 1].is_dark != stage.is_dark;
         let is_first = || !book.nodes.iter().any(|entry| entry.is_target() && book.has_order(entry));
         let needs_pass = !is_canary && !is_first() && !book.is_completed && !book.is_waived;

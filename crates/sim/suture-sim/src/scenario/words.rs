@@ -111,7 +111,7 @@ impl fmt::Display for Trouble {
             Self::Isolated => "is cut off from its group",
             Self::Blind => "can't ask its member",
             Self::Busy => "fails to apply patches",
-            Self::NoWayBack => "couldn't take a patch back",
+            Self::NoWayBack => "couldn't revert a patch",
             Self::OtherWork => "is worked on by another rollout",
             Self::Upgraded(Build::Fixed) => "runs a build with the fix",
             Self::Upgraded(_) => "runs another build without the fix",

@@ -226,7 +226,7 @@ fn read(directory: &Path) -> Result<TrustedState, ChannelError> {
 }
 
 fn damaged(path: &Path, why: String) -> ChannelError {
-    let help = "restore it; without it, an old channel can't be told from the newest";
+    let help = "restore it; without it, an old channel can't be distinguished from the newest";
     ChannelError::input(format!("`{}`", path.display()), why, help)
 }
 

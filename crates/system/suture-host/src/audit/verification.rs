@@ -151,7 +151,7 @@ fn consistency(
     let acceptance = policy.judge(&proof.checkpoint).map_err(Finding::from)?;
     let old = since.iter().find(|kept| kept.checkpoint().size == proof.old_size).ok_or_else(|| {
         Failure::usage(format!(
-            "`{}` goes on from {} entries, which is not known",
+            "`{}` continues from {} entries, which is not known",
             path.display(),
             proof.old_size
         ))

@@ -115,7 +115,7 @@ impl<'a> Installation<'a> {
     /// Says why the new version couldn't be installed, or taken back afterwards.
     pub fn check(&self, installer: &Installer, location: &Location, timeout: Duration) -> Result<(), String> {
         if let Installed::Other(what) = self.installed(installer, location)? {
-            return Err(format!("{what}, so the update has no way back to it"));
+            return Err(format!("{what}, so the update can't be rolled back to it"));
         }
         self.places(installer, location)?.iter().try_for_each(Place::check)?;
         if self.uses_dpkg(installer) { dpkg::check(self, timeout) } else { Ok(()) }

@@ -70,7 +70,7 @@ pub(super) fn run(args: &ConsistencyArgs, console: &Console) -> Result<Exit, Fai
     let document = Document { schema: 1, consistent: true, old: of(old), new: of(new), proof };
     console.answer(&document, |_| {
         format!(
-            "the log went on from {} to {} entries; none of the earlier ones has changed\n",
+            "the log grew from {} to {} entries; none of the earlier ones has changed\n",
             grouped(old.0),
             grouped(new.0)
         )

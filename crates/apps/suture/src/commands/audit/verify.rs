@@ -133,7 +133,7 @@ fn text(document: &Document, look: &Look) -> String {
             ));
         }
         _ if document.what == "consistency" => {
-            page.line(&format!("{origin} went on to {} entries", grouped(size)));
+            page.line(&format!("{origin} grew to {} entries", grouped(size)));
         }
         _ => {
             page.line(&format!("all {} entries of {origin} are as they were signed", grouped(size)));

@@ -56,7 +56,7 @@ pub(super) fn response(action: Action) -> &'static str {
     match action {
         Action::Tell => "the server warns",
         Action::Hold => "the rollout waits for an operator",
-        Action::RollBack => "the patch is taken back",
+        Action::RollBack => "the patch is rolled back",
     }
 }
 
@@ -70,7 +70,7 @@ pub(super) fn understood(file: &PlanFile, fit: &Fit) -> Value {
 pub(super) fn show(page: &mut Page, file: &PlanFile, fit: &Fit) {
     page.heading("Gates");
     if fit.gates.is_empty() {
-        page.prose(INDENT, "none:", Tone::Warn, "nothing notices a patch that is slow or causes errors");
+        page.prose(INDENT, "none:", Tone::Warn, "a patch that is slow or causes errors will not be detected");
     }
     let plan = file.plan("", None);
     for (name, rule) in &fit.gates {
@@ -84,7 +84,7 @@ pub(super) fn show(page: &mut Page, file: &PlanFile, fit: &Fit) {
     let (time, action) = file.watch();
     if !time.is_zero() {
         let line = format!(
-            "after the last stage they go on for {}; at most, {}",
+            "after the last stage they continue for {}; at most, {}",
             words::time(time),
             response(action)
         );

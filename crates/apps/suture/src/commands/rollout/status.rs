@@ -134,7 +134,7 @@ pub(super) fn text(view: &RolloutView, look: &Look, detail: Detail) -> String {
         if view.summary.state == RolloutState::Completed && detail == Detail::Full {
             let left = view
                 .watch_left
-                .map(|left| format!("they go on for {}", words::time(Duration::from_secs(left))));
+                .map(|left| format!("they continue for {}", words::time(Duration::from_secs(left))));
             page.prose(
                 INDENT,
                 "",

@@ -40,7 +40,7 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
         return answer(
             "refused",
             format!(
-                "{name} is refused, and no node will take it. A patch that runs stays until `suture rollout rollback`.\n"
+                "{name} is refused, and no node will apply it. A patch that is already applied stays until `suture rollout rollback`.\n"
             ),
             &[],
         );
@@ -52,12 +52,12 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
     let mut reason = args.reason.clone();
     if reason.is_none() && review.needs_reason()? {
         let typed = super::sentence(
-            "Nothing has computed its consensus class. Why do members with and without it agree?",
+            "The consensus class of this patch was not computed. Why do patched and unpatched members agree?",
             console,
         );
         reason = Some(typed.ok_or_else(|| {
             Failure::refused("a patch for a consensus group needs your reason")
-                .help("say with --reason why members with and without it agree")
+                .help("explain with --reason why patched and unpatched members agree")
         })?);
     }
     if !super::confirm(
@@ -166,7 +166,7 @@ fn text(review: &Review<'_>, look: &Look) -> String {
         0,
         "",
         Tone::Faint,
-        "Suture has worked out what is derived. Nobody has checked what is assumed.",
+        "Suture computed the derived items. Nobody has checked the assumed items.",
     );
     page.finish()
 }

@@ -17,7 +17,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
     if args.undo {
         let titles =
             if args.restart { fix::undo_restarts } else { fix::undo }(target, args.dry_run, console)?;
-        let verb = if args.dry_run { "would take back" } else { "took back" };
+        let verb = if args.dry_run { "would revert" } else { "reverted" };
         let text = if titles.is_empty() {
             format!("`suture fix` keeps no such {}", if args.restart { "update" } else { "patch" })
         } else {
@@ -44,7 +44,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         }
         if !super::confirm(
             &format!(
-                "{BUILD_TIME} An agent then keeps each patch over restarts.\nBuild {}, and apply what can go live?",
+                "{BUILD_TIME} An agent then reapplies each patch after a restart.\nBuild {}, and apply what can go live?",
                 counted(due, "update")
             ),
             args.yes,
@@ -117,7 +117,7 @@ fn restart(page: &mut Page, restart: &Restart) {
         RestartState::Done => (
             "closed",
             Tone::Good,
-            format!("`sudo suture fix {} --undo --restart` takes it back", restart.daemon),
+            format!("`sudo suture fix {} --undo --restart` rolls it back", restart.daemon),
         ),
     };
     verdicts::line(page, "versions", tone, &restart.update.to);
@@ -151,7 +151,7 @@ fn text(survey: &Survey, look: &Look) -> String {
             0,
             "",
             Tone::Plain,
-            "The patches stay over restarts. `sudo suture fix --undo` takes them back.",
+            "The patches persist across restarts. `sudo suture fix --undo` reverts them.",
         );
     }
     let packages: Vec<_> = survey.updates.iter().flat_map(|own| own.packages.clone()).collect();
@@ -161,7 +161,7 @@ fn text(survey: &Survey, look: &Look) -> String {
             0,
             "",
             Tone::Plain,
-            "An upgrade and a restart fix these packages for good. The upgrade may restart their daemons:",
+            "An upgrade and a restart fix these packages permanently. The upgrade may restart their daemons:",
         );
         page.line(&clean(&format!("  sudo apt-get install --only-upgrade {}", packages.join(" "))));
     }

@@ -21,7 +21,7 @@ pub(crate) fn run(args: &PeopleArgs, console: &Console) -> Result<Exit, Failure>
             (member.remove(name, false)?, "keeps their signature:")
         }
         PeopleCommand::Remove { name, stolen: true } => {
-            (member.remove(name, true)?, "needs new signatures, or restarts lose it:")
+            (member.remove(name, true)?, "needs new signatures, or it is lost at a restart:")
         }
     };
     let is_welcome = change.in_force && matches!(args.command, PeopleCommand::Add { .. });
@@ -42,9 +42,9 @@ pub(crate) fn run(args: &PeopleArgs, console: &Console) -> Result<Exit, Failure>
 fn show(page: &mut Page, change: &Change) {
     let signers = change.signers.iter().cloned().collect::<Vec<_>>().join(" and ");
     let next = if change.in_force {
-        "The nodes take it over now."
+        "The nodes now adopt the change."
     } else {
-        "It counts when a second person has run the same command."
+        "The change takes effect when a second person runs the same command."
     };
     page.heading(&clean(&change.summary));
     page.prose(INDENT, "", Tone::Plain, &format!("Signed by {signers}. {next}"));

@@ -79,7 +79,7 @@ fn text(needs: &Needs, look: &Look) -> String {
         let ids = listed(&needs.unpatchable.iter().cloned().collect::<Vec<_>>(), 8);
         page.prose(0, "", Tone::Bad, &format!("No live patch can be built for {ids}."));
     } else if needs.updates.is_empty() {
-        page.line("No new security update waits for what was checked.");
+        page.line("No new security update is pending for the software that was checked.");
     }
     for Proposed { proposal, update, fates, rollout, .. } in needs.updates.iter().chain(&needs.restarts) {
         page.heading(&clean(&proposal.title));
@@ -99,7 +99,7 @@ fn text(needs: &Needs, look: &Look) -> String {
             (_, Readiness::Building) => {}
             (_, Readiness::Failed(why)) => page.prose(INDENT, "stays open", Tone::Bad, why),
             (_, Readiness::Ready(_)) => {
-                page.line(&clean(&format!("  A reviewer goes on with: suture approve {}", proposal.name)));
+                page.line(&clean(&format!("  Next, a reviewer runs: suture approve {}", proposal.name)));
             }
             (_, Readiness::NotNeeded) => page.prose(INDENT, "", Tone::Plain, "it changes no code that runs"),
         }
@@ -113,7 +113,7 @@ fn text(needs: &Needs, look: &Look) -> String {
             0,
             "",
             Tone::Warn,
-            &format!("Open in the fleet now: {}. `suture exposure` says where.", listed(&open, 4)),
+            &format!("Open in the fleet now: {}. `suture exposure` shows where.", listed(&open, 4)),
         );
     }
     page.finish()

@@ -35,7 +35,7 @@ pub(crate) fn init(args: &InitArgs, console: &Console) -> Result<Exit, Failure> 
         let mut page = Page::new(*look);
         page.heading(&format!("The fleet runs at {}, and you are logged in as {}", fleet.url, founding.me));
         page.prose(INDENT, "", Tone::Plain, "Keep a backup of /var/lib/suture-server. `suture fleet token --role commander` logs a browser in.");
-        page.heading("What its rules give up, so that two people are enough");
+        page.heading("Safeguards that its policy omits, so that two people are enough");
         for text in GIVEN_UP {
             page.prose(INDENT, "-", Tone::Warn, text);
         }
@@ -96,7 +96,8 @@ pub(crate) fn join(args: &JoinArgs, console: &Console) -> Result<Exit, Failure> 
     if invitation.secret.is_none() {
         let name = join::as_person(&invitation, args.key.as_deref(), args.dry_run, console)?;
         let verb = if args.dry_run { "would be" } else { "are" };
-        let text = format!("You {verb} logged in as {name}. `suture approve` lists what waits for you.\n");
+        let text =
+            format!("You {verb} logged in as {name}. `suture approve` lists the proposals to review.\n");
         return console
             .answer(&document(json!({ "name": name, "server": invitation.server })), |_| text)
             .map(|()| Exit::Done);

@@ -16,7 +16,7 @@ supervised cserver
 rehearsal cserver cserver
 
 exits 3 suture fix cserver --yes --restart-with respawn
-prints 'for the way back'
+prints 'for a rollback'
 same_process
 
 cp cserver*_1.0-1_amd64.deb /var/lib/suture/sources

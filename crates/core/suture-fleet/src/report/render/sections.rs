@@ -187,7 +187,7 @@ fn nodes(report: &Report) -> Vec<Block> {
     });
     let mut blocks = vec![Block::Text(format!(
         "A node is exposed while it runs without the patch. Times count from the start until {}. \
-         Unpatched nodes come first, and their exposure goes on.",
+         Unpatched nodes come first, and their exposure continues.",
         clock(report.until)
     ))];
     blocks.extend(table(
@@ -227,7 +227,7 @@ fn outcome(outcome: NodeOutcome) -> &'static str {
         NodeOutcome::Unconfirmed => "unconfirmed",
         NodeOutcome::Skipped => "skipped",
         NodeOutcome::Installed => "installed, not in effect",
-        NodeOutcome::TakenBack => "taken back",
+        NodeOutcome::TakenBack => "rolled back",
         NodeOutcome::Untouched => "untouched",
         NodeOutcome::Patched => "patched",
         NodeOutcome::Left => "left the plan",

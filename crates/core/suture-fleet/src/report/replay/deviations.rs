@@ -24,7 +24,7 @@ impl Deviations {
     pub(super) fn add(&mut self, at: Timestamp, record: &Record, stages: &Stages, nodes: &Nodes) {
         let text = match record {
             Record::Led { server, .. } => {
-                Some(format!("the server restarted or failed over, and {server} went on"))
+                Some(format!("the server restarted or failed over, and {server} continued"))
             }
             Record::EntriesLost(..) => {
                 Some("the database lost entries, so this report may lack events".to_owned())

@@ -61,7 +61,7 @@ impl Stages {
         match event {
             Event::Accepted(signed) => self.accept(at, signed),
             Event::StageStarted(stage) => {
-                self.end_run(at, if *stage > self.current { "passed" } else { "begun anew" });
+                self.end_run(at, if *stage > self.current { "passed" } else { "restarted" });
                 self.begin_run(at, *stage);
             }
             Event::Soaked(time) => {

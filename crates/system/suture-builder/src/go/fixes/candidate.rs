@@ -93,7 +93,7 @@ impl Candidate {
         let found: Vec<_> =
             all.into_iter().flatten().flatten().filter(|found| !found.files.is_empty()).collect();
         let elsewhere =
-            || format!("its fix can't be told from the other changes up to version {}", fix.version);
+            || format!("its fix can't be distinguished from the other changes up to version {}", fix.version);
         if found.is_empty() { Err(why.unwrap_or_else(elsewhere)) } else { Ok(found) }
     }
 

@@ -45,11 +45,11 @@ pub(crate) fn fetch(order: &Order, sides: &[PathBuf; 2]) -> Result<Option<Packed
                         let why = match old {
                             Some(_) => format!("{name} {to} can't be downloaded"),
                             None if can_repack => format!(
-                                "no archive has {name} {} for the way back; install dpkg-repack",
+                                "no archive has {name} {} for a rollback; install dpkg-repack",
                                 from.version
                             ),
                             None => format!(
-                                "no archive has {name} {} for the way back; put it into the directory of --sources",
+                                "no archive has {name} {} for a rollback; put it into the directory of --sources",
                                 from.version
                             ),
                         };
