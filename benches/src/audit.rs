@@ -10,7 +10,7 @@ use suture_audit_log::{
     Actor, Checkpoint, Draft, Frontier, Hash, KeyKind, Outcome, Policy, SignError, Signer, Subject, Time,
     VerifierKey,
 };
-use suture_audit_store::{Log, Reader, Settings, SharedLog};
+use suture_audit_store::{Log, Reader, Settings};
 
 use crate::Failure;
 
@@ -18,7 +18,6 @@ const ORIGIN: &str = "example.com/bench";
 /// Milliseconds since 1970 of the first entry.
 const BEGIN_MS: i64 = 1_772_366_400_000;
 
-#[derive(Clone)]
 struct Key(SigningKey);
 
 impl Signer for Key {
@@ -68,7 +67,7 @@ fn create(directory: &Path, key: &Key) -> Result<Log, Failure> {
     Ok(Log::create(directory, &Settings::new(vkey(key)?, None), key)?)
 }
 
-/// Entries per second, each on the disk when it is counted, by size of the batch and by threads.
+/// Entries per second, each on the disk when it is counted, by size of the batch.
 fn appends(directory: &Path, key: &Key) -> Result<(), Failure> {
     for (batch, batches) in [(1, 200), (16, 100), (256, 50), (1024, 20), (4096, 10)] {
         let place = tempfile::tempdir_in(directory)?;
@@ -79,26 +78,6 @@ fn appends(directory: &Path, key: &Key) -> Result<(), Failure> {
             log.append(at(number)?, &drafts, key)?;
         }
         per_second(&format!("batches of {batch}"), batch * batches, begun.elapsed());
-    }
-    for threads in [1, 16, 64] {
-        const EACH: u64 = 100;
-        let place = tempfile::tempdir_in(directory)?;
-        let shared = SharedLog::new(create(place.path(), key)?, key.clone());
-        let now = at(0)?;
-        let begun = Instant::now();
-        std::thread::scope(|scope| {
-            let writers: Vec<_> = (0..threads)
-                .map(|_| {
-                    scope.spawn(|| {
-                        (0..EACH).try_for_each(|number| shared.append(draft(number), || now).map(drop))
-                    })
-                })
-                .collect();
-            writers
-                .into_iter()
-                .try_for_each(|writer| writer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-        })?;
-        per_second(&format!("{threads} threads, one entry at a time"), threads * EACH, begun.elapsed());
     }
     Ok(())
 }

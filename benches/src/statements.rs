@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use ed25519_dalek::{Signer as _, SigningKey};
 use suture_trust::{
-    BasicPredicate, Digest, Envelope, IN_TOTO, Predicate, PublicKey, Received, Role, SignError, Signer,
-    Statement, Subject, TrustRoot, read_lines, verify,
+    BasicPredicate, Digest, Envelope, IN_TOTO, Predicate, PublicKey, Role, SignError, Signer, Statement,
+    Subject, TrustRoot, read_lines, verify,
 };
 
 use crate::Failure;
@@ -49,9 +49,7 @@ pub(crate) fn measure() -> Result<(), Failure> {
     let whole = median(|| {
         let root = TrustRoot::parse(&root)?;
         let lines = read_lines(file.as_bytes())?;
-        let received: Vec<_> =
-            lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
-        let verified = verify(&root, bundle, &received, now);
+        let verified = verify(&root, bundle, lines.envelopes(), now);
         if verified.accepted.len() == usize::from(STATEMENTS) { Ok(()) } else { Err("not all count".into()) }
     })?;
     let lines = read_lines(file.as_bytes())?;

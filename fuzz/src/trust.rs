@@ -1,8 +1,6 @@
 //! Statements and trust roots: what untrusted signers send, and what operators write.
 
-use suture_trust::{
-    Digest, Received, Statement, TrustRoot, is_untrusted, read_lines, read_lines_for, verify,
-};
+use suture_trust::{Digest, Statement, TrustRoot, is_untrusted, read_lines, read_lines_for, verify};
 
 use crate::check_sentence;
 
@@ -43,13 +41,11 @@ pub fn statements(file: &[u8]) {
     let root = TrustRoot::parse(ROOT).expect("it is one");
     let kept = read_lines_for(file, &root).expect("it has no more lines than are kept");
     assert_eq!((&kept, kept.left_out), (&lines, 0));
-    let received: Vec<_> =
-        lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
     let now = "2030-01-01T00:00:00Z".parse().expect("a time");
-    let verified = verify(&root, Digest::of(b"the bundle"), &received, now);
+    let verified = verify(&root, Digest::of(b"the bundle"), lines.envelopes(), now);
     assert_eq!(verified.accepted.len() + verified.rejected.len(), signatures);
     for rejected in verified.unverifiable() {
-        assert!(!is_untrusted(&root, received[rejected.index].envelope), "strangers are no doubt");
+        assert!(!is_untrusted(&root, &lines.envelopes[rejected.index].1), "strangers are no doubt");
     }
     for rejected in &verified.rejected {
         check_sentence(&rejected.reason.to_string());

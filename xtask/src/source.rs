@@ -38,7 +38,7 @@ pub(crate) fn find(file: &Source, words: &[&str], rule: &str) -> Vec<String> {
 /// All files below the folders of the workspace whose name ends like this.
 pub(crate) fn files(root: &Path, ending: &str) -> Result<Vec<Source>, String> {
     let mut found = Vec::new();
-    for folder in ["crates", "xtask", "fuzz", "demo", "hooks", "benches"] {
+    for folder in ["crates", "xtask", "fuzz", "demo", "hooks", "benches", "test-support"] {
         collect(root, &root.join(folder), ending, &mut found)?;
     }
     found.sort_by(|a, b| a.path.cmp(&b.path));

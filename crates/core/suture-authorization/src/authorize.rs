@@ -5,7 +5,7 @@ use suture_patch::Method;
 use suture_policy::{
     CaseFacts, Class, Decision, Facts, PatchFacts, PolicyRequest, RequestError, RequestKind, Switch, decide,
 };
-use suture_trust::{Lines, Received, Verified, verify};
+use suture_trust::{Lines, Verified, verify};
 use thiserror::Error;
 
 use crate::refusal::{ActiveRefusal, active_refusals};
@@ -85,9 +85,7 @@ pub fn authorize(
     now: Timestamp,
 ) -> Result<Authorization, AuthorizeError> {
     patch.gaps.clone().map_or(Ok(()), |gaps| Err(AuthorizeError::Incomplete(gaps)))?;
-    let received: Vec<Received<'_>> =
-        lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
-    let verified = verify(&authority.root, patch.digest, &received, now);
+    let verified = verify(&authority.root, patch.digest, lines.envelopes(), now);
     unverifiable_lines(&verified, lines).map_or(Ok(()), |lines| Err(AuthorizeError::Doubtful(lines)))?;
     let mut patch_facts = facts::of(patch);
     if let Use::Publish { encrypted, leaks, .. } = wanted {

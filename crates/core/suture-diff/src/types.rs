@@ -22,12 +22,12 @@ mod in_place;
 mod renumbered;
 mod versions;
 
-use crate::units::Units;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 
 use suture_elf::debug::{DebugError, DebugInfo, EntryId, Shape, VariableInfo};
 
+pub use crate::units::Units;
 use copies::Copies;
 pub(crate) use describe::is_future;
 use equivalence::Layouts;
@@ -87,20 +87,9 @@ pub struct Variables {
 
 /// Compares the layouts that the given functions and variables of the two builds depend on.
 ///
-/// `now` rewrites an old name with the new build's closure numbers. The result is sorted by name.
-/// Fails if the debug information can't be read.
+/// `now` rewrites an old name with the new build's closure numbers. `units` says which units of one
+/// file name are the same. The result is sorted by name. Fails if the debug information can't be read.
 pub fn compare_layouts(
-    old: &DebugInfo<'_>,
-    new: &DebugInfo<'_>,
-    functions: &[FunctionPair],
-    variables: &Variables,
-    now: &dyn Fn(&str) -> String,
-) -> Result<Vec<LayoutChange>, DebugError> {
-    compare_in_units((old, new), functions, variables, now, &Units::default())
-}
-
-/// Compares layouts where it is known which units of one file name are the same.
-pub(crate) fn compare_in_units(
     (old, new): (&DebugInfo<'_>, &DebugInfo<'_>),
     functions: &[FunctionPair],
     variables: &Variables,

@@ -15,7 +15,7 @@ use crate::side::{EntityId, EntityKind, Side};
 
 /// Pairs of units that share their file name with others. Units of other names are not in it.
 #[derive(Debug, Default)]
-pub(crate) struct Units {
+pub struct Units {
     olds: HashMap<u32, u32>,
     news: HashMap<u32, u32>,
 }

@@ -2,7 +2,7 @@
 //! build.
 //!
 //! ```text
-//!  Build ─► DebugSections ─► DebugInfo ─► units by address ─► line_at, function_at, variable_at
+//!  Build ─► DebugSections ─► DebugInfo ─► units by address ─► line_numbers_in, function_at, variable_at
 //!           (decompressed)                                └─► shapes: layouts of types, one level at a time
 //! ```
 //!
@@ -42,7 +42,6 @@ pub use entry::EntryId;
 pub use error::DebugError;
 pub use functions::FunctionInfo;
 pub use inlined::{Inlined, InlinedCode};
-pub use lines::SourceLine;
 pub use sections::DebugSections;
 pub use shape::{
     Aggregate, AggregateKind, Enumeration, Member, MemberPosition, PointerKind, Shape, Variant, Variants,
@@ -128,18 +127,6 @@ impl<'s> DebugInfo<'s> {
 
     fn producer(&self, unit: u32) -> Result<Option<String>, DebugError> {
         Ok(self.root(unit)?.and_then(|root| self.string(unit, &root, gimli::DW_AT_producer)))
-    }
-
-    /// The name of the source file that the compiler was given for the code at `address`; for code
-    /// of link-time optimisation the file that it was written in, not the partition that it ended
-    /// up in.
-    pub fn source_file_of(&self, address: u64) -> Option<String> {
-        let function = self.function_entry_at(address);
-        let unit = match function {
-            Some(entry) => self.declaration(entry).ok()?.unit,
-            None => self.units_at(address).next()?,
-        };
-        self.unit_name(unit)
     }
 
     fn list_units(&mut self) -> Result<(), DebugError> {

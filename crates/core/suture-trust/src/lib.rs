@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  FILE.intoto.jsonl ─► envelope ─┐
-//!  root.toml ─────────► root ─────┼─► verify(root, bundle, received, now) ─► Verified
+//!  root.toml ─────────► root ─────┼─► verify(root, bundle, envelopes, now) ─► Verified
 //!  digest of the bundle ──────────┘        │ signature, then statement,       accepted: principal, team, role
 //!                                          │ subject, time, key, role         rejected: a typed reason
 //!                                          └ settle: duplicates, refusals
@@ -58,4 +58,4 @@ pub use statement_lines::{
     read_lines_for_any,
 };
 pub use summary::{Summary, Verdict};
-pub use verify::{Accepted, Received, Rejected, Verified, is_untrusted, verify};
+pub use verify::{Accepted, Rejected, Verified, is_untrusted, verify};

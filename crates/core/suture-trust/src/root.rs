@@ -92,12 +92,12 @@ impl Principal {
         self.keys.iter().any(|key| key.holds(now))
     }
 
-    /// The time at which their key must hold for what they have `signed`. That is `known`, since when
-    /// it is known to exist, unless the trust root lists it as older than their departure.
-    pub fn judged_at(&self, signed: &[u8], known: Timestamp) -> Timestamp {
+    /// The time at which their key must hold for what they have `signed`. That is `now`, unless the
+    /// trust root lists it as older than their departure.
+    pub fn judged_at(&self, signed: &[u8], now: Timestamp) -> Timestamp {
         let listed = self.left.as_ref().filter(|left| left.statements.contains(&Digest::of(signed)));
         let before = listed.and_then(|left| left.at.checked_sub(SignedDuration::from_nanos(1)).ok());
-        before.map_or(known, |before| before.min(known))
+        before.map_or(now, |before| before.min(now))
     }
 
     /// The SHA-256 and the kind of a statement, if one of their keys has signed it. It may not count.

@@ -35,6 +35,13 @@ pub struct Lines {
     pub left_out: usize,
 }
 
+impl Lines {
+    /// The envelopes without their line numbers.
+    pub fn envelopes(&self) -> impl Iterator<Item = &Envelope> {
+        self.envelopes.iter().map(|(_, envelope)| envelope)
+    }
+}
+
 /// Why a file of statements is not read at all.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LimitExceeded {

@@ -25,16 +25,6 @@ mod summarize;
 
 use search::Search;
 
-/// An envelope, and since when it is known to exist.
-#[derive(Debug, Clone, Copy)]
-pub struct Received<'a> {
-    /// The envelope.
-    pub envelope: &'a Envelope,
-    /// The time at which a log with trusted witnesses provably contained it. Without that proof, it
-    /// is treated as new, whatever date it claims.
-    pub known_since: Option<Timestamp>,
-}
-
 /// The accepted and rejected statements.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Verified {
@@ -144,15 +134,21 @@ pub fn is_untrusted(root: &TrustRoot, envelope: &Envelope) -> bool {
 }
 
 /// Verifies the envelopes for the digest `bundle` against `root` at the time `now`.
-pub fn verify(root: &TrustRoot, bundle: Digest, received: &[Received<'_>], now: Timestamp) -> Verified {
+pub fn verify<'e>(
+    root: &TrustRoot,
+    bundle: Digest,
+    envelopes: impl IntoIterator<Item = &'e Envelope>,
+    now: Timestamp,
+) -> Verified {
+    let envelopes: Vec<&Envelope> = envelopes.into_iter().collect();
     let mut verified = Verified::default();
-    let context = Verifier { root, bundle, now, search: Search::plan(root, received) };
-    for (index, received) in received.iter().enumerate() {
-        if received.envelope.payload_type != IN_TOTO {
-            let reason = checks::foreign_payload(root, received.envelope);
+    let context = Verifier { root, bundle, now, search: Search::plan(root, &envelopes) };
+    for (index, envelope) in envelopes.into_iter().enumerate() {
+        if envelope.payload_type != IN_TOTO {
+            let reason = checks::foreign_payload(root, envelope);
             let may_be_refusal = reason == Reason::BadSignature
-                || checks::is_signed_by_name(root, received.envelope)
-                    && refusal_probe::probe(&received.envelope.payload, bundle).reads_as_refusal();
+                || checks::is_signed_by_name(root, envelope)
+                    && refusal_probe::probe(&envelope.payload, bundle).reads_as_refusal();
             verified.rejected.push(Rejected {
                 index,
                 key: None,
@@ -164,9 +160,9 @@ pub fn verify(root: &TrustRoot, bundle: Digest, received: &[Received<'_>], now: 
             continue;
         }
         // The same for every signature of an envelope.
-        let pae = received.envelope.pae();
-        for signature in &received.envelope.signatures {
-            match context.judge(index, *received, &pae, signature) {
+        let pae = envelope.pae();
+        for signature in &envelope.signatures {
+            match context.judge(index, envelope, &pae, signature) {
                 Ok(accepted) => verified.accepted.push(accepted),
                 Err(rejected) => verified.rejected.push(*rejected),
             }
@@ -189,7 +185,7 @@ impl Verifier<'_> {
     fn judge(
         &self,
         index: usize,
-        received: Received<'_>,
+        envelope: &Envelope,
         pae: &[u8],
         signature: &EnvelopeSignature,
     ) -> Result<Accepted, Box<Rejected>> {
@@ -203,7 +199,7 @@ impl Verifier<'_> {
             may_be_refusal: false,
         };
         let reject = |rejected: &Rejected, reason| {
-            let may_be_refusal = self.may_be_refusal(rejected, &reason, &received.envelope.payload);
+            let may_be_refusal = self.may_be_refusal(rejected, &reason, &envelope.payload);
             Box::new(Rejected { reason, may_be_refusal, ..rejected.clone() })
         };
 
@@ -213,12 +209,11 @@ impl Verifier<'_> {
         rejected.key = Some(key.key.id());
         rejected.principal = Some(principal.name.clone());
 
-        let statement = Statement::parse(&received.envelope.payload)
+        let statement = Statement::parse(&envelope.payload)
             .map_err(|error| reject(&rejected, Reason::Statement(error)))?;
         rejected.kind = Some(statement.kind());
 
-        let proven =
-            principal.judged_at(&received.envelope.payload, received.known_since.unwrap_or(self.now));
+        let proven = principal.judged_at(&envelope.payload, self.now);
         let role = checks::subject(&statement, self.bundle)
             .and_then(|()| match statement.kind() {
                 Kind::Refused => checks::refuser(principal, &statement),
@@ -231,7 +226,7 @@ impl Verifier<'_> {
             .map_err(|reason| reject(&rejected, reason))?;
         Ok(Accepted {
             index,
-            id: Digest::of(&received.envelope.payload),
+            id: Digest::of(&envelope.payload),
             principal: principal.name.clone(),
             team: principal.team.clone(),
             role,

@@ -19,8 +19,8 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 use suture_trust::{
-    Digest, ENVELOPES_MAX, Envelope, IN_TOTO, Kind as StatementKind, Lines, Received, Rejected, Statement,
-    TrustRoot, read_lines, read_lines_for_any, verify,
+    Digest, ENVELOPES_MAX, Envelope, IN_TOTO, Kind as StatementKind, Lines, Rejected, Statement, TrustRoot,
+    read_lines, read_lines_for_any, verify,
 };
 
 use crate::error::shown;
@@ -192,10 +192,8 @@ impl FoundRefusals {
         bundle: Digest,
         lines: &Lines,
     ) -> Vec<(usize, String)> {
-        let received: Vec<Received<'_>> =
-            lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
         // The current time has no bearing on a refusal.
-        let verified = verify(root, bundle, &received, Timestamp::UNIX_EPOCH);
+        let verified = verify(root, bundle, lines.envelopes(), Timestamp::UNIX_EPOCH);
         let mut add = |index: usize, principal: &str| {
             if let Some((_, envelope)) = lines.envelopes.get(index) {
                 let id = (number, principal.to_owned(), envelope.payload.clone());

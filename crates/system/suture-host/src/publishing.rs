@@ -22,7 +22,7 @@ use suture_case::names::CaseId;
 use suture_case::values::Line;
 use suture_channel::{Bundle, ChannelError, PendingPublication, PublicKey, RoleSigner, name};
 use suture_policy::{CaseFacts, Moment, RequirementState};
-use suture_trust::{KeyId, Lines, Received, TrustRoot, read_lines_for, verify};
+use suture_trust::{KeyId, Lines, TrustRoot, read_lines_for, verify};
 
 use crate::cases::store::CASE;
 use crate::trust::channel_failure::failure;
@@ -152,12 +152,7 @@ impl<'a> PublishChecks<'a> {
         let public = pending.public_root().map_err(|error| failure("nothing was published", &error))?;
         for root in self.root().into_iter().chain(public) {
             let lines = lines(bundle, &root)?;
-            let received: Vec<Received<'_>> = lines
-                .envelopes
-                .iter()
-                .map(|(_, envelope)| Received { envelope, known_since: None })
-                .collect();
-            let verified = verify(&root, patch.digest, &received, self.now);
+            let verified = verify(&root, patch.digest, lines.envelopes(), self.now);
             let mut unread = verified.unverifiable().filter(|rejected| rejected.principal.is_some());
             if verified.refusals().next().is_some() || unread.next().is_some() {
                 return Ok(true);

@@ -7,6 +7,7 @@ use std::process::{Child, Command};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use suture_test_support::foreign;
 use tempfile::TempDir;
 
 use crate::real_haproxy::free_address;
@@ -85,10 +86,7 @@ fn no_request_fails_while_a_node_is_drained_and_restored() {
 
 #[test]
 fn a_server_that_nginx_drains_does_not_count_as_serving() {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scripts/foreign");
-    let output = Command::new(script).args(["conda", "nginx=1.30.0"]).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let program = format!("{}/sbin/nginx", String::from_utf8(output.stdout).unwrap().trim());
+    let program = format!("{}/sbin/nginx", foreign("conda", &["nginx=1.30.0"]).display());
     let nodes = Nodes::start();
     let nginx = Nginx::start_with(&program, &nodes, " drain");
     let (balancer, before) = (open(&nginx.settings), nginx.upstreams());

@@ -12,7 +12,7 @@ use suture_host::files;
 use suture_host::trust::statement_file;
 use suture_host::trust::statement_file::StatementFile;
 use suture_text::page::{Column, INDENT, Look, Page, Tone, clean, counted};
-use suture_trust::{Digest, Lines, Received, TrustRoot, Verified, verify};
+use suture_trust::{Digest, Lines, TrustRoot, Verified, verify};
 
 use super::advisory_salt;
 use crate::args::StatementsArgs;
@@ -133,9 +133,7 @@ fn prune(file: &StatementFile, digest: Digest, root: &TrustRoot, act: &Act) -> R
 }
 
 fn judge(root: &TrustRoot, digest: Digest, lines: &Lines) -> Verified {
-    let received: Vec<_> =
-        lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
-    verify(root, digest, &received, Timestamp::now())
+    verify(root, digest, lines.envelopes(), Timestamp::now())
 }
 
 /// Checks `--advisory` against the verified commitments.

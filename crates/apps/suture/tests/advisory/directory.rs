@@ -1,15 +1,14 @@
 //! Runs the binary in a directory of its own and records what a person would see.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use serde_json::Value;
+use suture_test_support::{empty_directory, format_transcript, suture_in};
 
 /// A fresh directory for one test, with one case in it.
 pub(crate) fn directory(name: &str) -> PathBuf {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("advisory").join(name);
-    let _ = std::fs::remove_dir_all(&directory);
-    std::fs::create_dir_all(&directory).unwrap();
+    let directory = empty_directory(Path::new(env!("CARGO_TARGET_TMPDIR")).join("advisory").join(name));
     let line = [
         "case",
         "new",
@@ -47,14 +46,7 @@ pub(crate) fn name_package(here: &Path) {
 }
 
 pub(crate) fn run(here: &Path, arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_suture"))
-        .args(arguments)
-        .current_dir(here)
-        .env_remove("SUTURE_LOG")
-        .env_remove("NO_COLOR")
-        .env_remove("COLUMNS")
-        .output()
-        .unwrap()
+    suture_in(Path::new(env!("CARGO_BIN_EXE_suture")), here, arguments).output().unwrap()
 }
 
 /// Runs a command line that must succeed, and returns its document.
@@ -66,18 +58,7 @@ pub(crate) fn document(here: &Path, arguments: &[&str]) -> Value {
 
 /// The command line and its output as one text, the times of versions left out.
 pub(crate) fn transcript(here: &Path, arguments: &[&str]) -> String {
-    let output = run(here, arguments);
-    let part = |name: &str, bytes: &[u8]| match String::from_utf8_lossy(bytes) {
-        text if text.is_empty() => String::new(),
-        text => format!("--- {name}\n{text}"),
-    };
-    let mut text = format!(
-        "$ suture {}\n{}{}--- exit {}\n",
-        arguments.join(" "),
-        part("stdout", &output.stdout),
-        part("stderr", &output.stderr),
-        output.status.code().unwrap()
-    );
+    let mut text = format_transcript(arguments, &run(here, arguments));
     for at in times(here) {
         text = text.replace(&at, "TIME-OF-VERSION-Z---");
     }

@@ -1,27 +1,18 @@
 //! Runs the binary in a directory of its own and records what a person would see.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use serde_json::Value;
+use suture_test_support::{empty_directory, format_transcript, suture_in};
 
 /// A fresh directory for one test.
 pub(crate) fn directory(name: &str) -> PathBuf {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("case").join(name);
-    let _ = std::fs::remove_dir_all(&directory);
-    std::fs::create_dir_all(&directory).unwrap();
-    directory
+    empty_directory(Path::new(env!("CARGO_TARGET_TMPDIR")).join("case").join(name))
 }
 
 pub(crate) fn run(here: &Path, arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_suture"))
-        .args(arguments)
-        .current_dir(here)
-        .env_remove("SUTURE_LOG")
-        .env_remove("NO_COLOR")
-        .env_remove("COLUMNS")
-        .output()
-        .unwrap()
+    suture_in(Path::new(env!("CARGO_BIN_EXE_suture")), here, arguments).output().unwrap()
 }
 
 /// Runs a command line that must succeed, and returns its document.
@@ -33,19 +24,7 @@ pub(crate) fn document(here: &Path, arguments: &[&str]) -> Value {
 
 /// The command line and its output as one text, the times of operations left out.
 pub(crate) fn transcript(here: &Path, arguments: &[&str]) -> String {
-    let output = run(here, arguments);
-    let part = |name: &str, bytes: &[u8]| match String::from_utf8_lossy(bytes) {
-        text if text.is_empty() => String::new(),
-        text => format!("--- {name}\n{text}"),
-    };
-    let text = format!(
-        "$ suture {}\n{}{}--- exit {}\n",
-        arguments.join(" "),
-        part("stdout", &output.stdout),
-        part("stderr", &output.stderr),
-        output.status.code().unwrap()
-    );
-    without_act_times(here, text)
+    without_act_times(here, format_transcript(arguments, &run(here, arguments)))
 }
 
 /// Replaces the timestamps of operations with a placeholder.

@@ -4,7 +4,6 @@ mod builds;
 mod doctor;
 mod help;
 mod linkage;
-mod manual;
 mod option_names;
 mod outputs;
 mod places;

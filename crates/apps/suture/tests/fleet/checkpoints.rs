@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use suture_fleet_api::act::{Steering, digest};
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
+use suture_test_support::foreign;
 
 use crate::agents::await_status;
 use crate::harness::{APPROVED, Fleet, QUICK, Running, until};
@@ -30,11 +31,7 @@ fn redis_is_saved_before_the_patch_and_restored_once_although_the_agent_is_kille
 /// From version 9 on, its dump begins with another word.
 #[test]
 fn valkey_is_saved_and_restored_as_redis_is() {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scripts/foreign");
-    let output = Command::new(script).args(["conda", "valkey-server=9.1.0"]).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let prefix = String::from_utf8(output.stdout).unwrap();
-    saved_and_restored("valkey", &Path::new(prefix.trim()).join("bin/valkey-server"));
+    saved_and_restored("valkey", &foreign("conda", &["valkey-server=9.1.0"]).join("bin/valkey-server"));
 }
 
 fn saved_and_restored(name: &str, program: &Path) {

@@ -7,11 +7,11 @@ use nix::sys::signal::Signal;
 use suture_fleet_api::act::Steering;
 use suture_fleet_api::view::NodeState;
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
+use suture_test_support::suture_in;
 
 use crate::agents::await_status;
 use crate::audits::audit;
 use crate::harness::{Fleet, Node, Running, running, until};
-use crate::transcript::suture_in;
 
 const PLAN: &str = "[[stage]]\nnodes = [\"a\"]\nsoak = \"1s\"\napproval = true\n\
                     [[stage]]\nnodes = [\"b\"]\nsoak = \"1s\"\napproval = true\n\

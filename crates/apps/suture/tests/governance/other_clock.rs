@@ -9,8 +9,9 @@ use std::path::Path;
 use std::process::Command;
 
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _};
+use suture_test_support::suture_in;
 
-use crate::transcript::{suture, suture_in};
+use crate::transcript::suture;
 
 const YEAR_S: i64 = 31_557_600;
 

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
+use suture_test_support::foreign;
 
 use crate::effort::{repeats, stride};
 use crate::shared_builds;
@@ -33,17 +34,12 @@ const STRIPPED: &str = "-ldflags='-s -w'";
 
 /// `PATH` with the command `go` of a version first.
 fn path_with(version: &str) -> String {
-    let foreign = |kind: &str, name: String| {
-        let output = Command::new(root().join("scripts/foreign")).args([kind, &name]).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        PathBuf::from(String::from_utf8(output.stdout).unwrap().trim())
-    };
     let path = std::env::var("PATH").unwrap();
     let prefix = match version {
         INSTALLED => return path,
         DEBIAN if Path::new("/usr/lib/go-1.19").exists() => PathBuf::from("/usr/lib/go-1.19"),
-        "1.27.3" => foreign("toolchain", format!("go{version}")),
-        _ => foreign("conda", format!("go-nocgo={version}")),
+        "1.27.3" => foreign("toolchain", &[&format!("go{version}")]),
+        _ => foreign("conda", &[&format!("go-nocgo={version}")]),
     };
     format!("{}/bin:{path}", prefix.display())
 }

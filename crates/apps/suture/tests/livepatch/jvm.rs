@@ -12,6 +12,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use suture_test_support::foreign;
+
 use crate::shared_builds;
 use crate::support::{Pair, Target, root, run};
 
@@ -25,12 +27,7 @@ fn java(version: &str) -> PathBuf {
     if version == INSTALLED {
         return "java".into();
     }
-    let prefix = Command::new(root().join("scripts/foreign"))
-        .args(["conda", &format!("openjdk={version}")])
-        .output()
-        .unwrap();
-    assert!(prefix.status.success(), "{prefix:?}");
-    Path::new(String::from_utf8(prefix.stdout).unwrap().trim()).join("bin/java")
+    foreign("conda", &[&format!("openjdk={version}")]).join("bin/java")
 }
 
 /// Makes the jars `app.old.jar` and `app.new.jar` of both sides of each `«…|…»`. Each `// PACKAGE/CLASS` begins a file,

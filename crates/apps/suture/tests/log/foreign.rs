@@ -1,27 +1,23 @@
 //! Independent verification of the log. `auditor.py` follows the specifications and shares no code
 //! with Suture. It uses `cryptography` for Ed25519 and `rfc8785` for canonical JSON.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Output};
+
+use suture_test_support::python;
 
 use crate::support::LogFixture;
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
-}
-
-fn python() -> PathBuf {
-    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
-    let mut command = Command::new(root().join("scripts/foreign"));
-    let packages = ["cryptography==46.0.3", "rfc8785==0.1.4"];
-    let output = command.arg("pypi").args(packages).env("CARGO_TARGET_DIR", target).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    PathBuf::from(String::from_utf8(output.stdout).unwrap().trim()).join("bin/python")
-}
+const PACKAGES: [&str; 2] = ["cryptography==46.0.3", "rfc8785==0.1.4"];
 
 fn auditor(place: &LogFixture, arguments: &[&str]) -> Output {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/log/auditor.py");
-    Command::new(python()).arg(script).args(arguments).current_dir(&place.directory).output().unwrap()
+    Command::new(python(&PACKAGES))
+        .arg(script)
+        .args(arguments)
+        .current_dir(&place.directory)
+        .output()
+        .unwrap()
 }
 
 fn agrees(place: &LogFixture, arguments: &[&str]) -> String {

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use serde_json::Value;
+use suture_test_support::format_transcript;
 
 pub(crate) const ORIGIN: &str = "example.com/audit";
 
@@ -80,19 +81,7 @@ impl LogFixture {
 
     /// The command line and its output as one text, with what differs from run to run made equal.
     pub(crate) fn transcript(&self, arguments: &[&str]) -> String {
-        let output = self.run(arguments);
-        let part = |name: &str, bytes: &[u8]| match String::from_utf8_lossy(bytes) {
-            text if text.is_empty() => String::new(),
-            text => format!("--- {name}\n{text}"),
-        };
-        let text = format!(
-            "$ suture {}\n{}{}--- exit {}\n",
-            arguments.join(" "),
-            part("stdout", &output.stdout),
-            part("stderr", &output.stderr),
-            output.status.code().unwrap()
-        );
-        self.equalised(&text)
+        self.equalised(&format_transcript(arguments, &self.run(arguments)))
     }
 
     fn equalised(&self, text: &str) -> String {

@@ -1,5 +1,6 @@
 //! Transcripts of `suture policy`: what is typed, what comes out where, and with which code.
 
+#[path = "../cli/transcript.rs"]
 mod transcript;
 
 use std::path::Path;

@@ -1,26 +1,18 @@
 //! Third-party tools: `securesystemslib` verifies what we sign and signs what we verify,
 //! `in-toto-attestation` reads our statements and writes what we read.
 
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
+use suture_test_support::python;
 
 use crate::fixture::{BUNDLE, Fixture};
 
 const PACKAGES: [&str; 3] = ["securesystemslib==1.3.1", "cryptography==46.0.3", "in-toto-attestation==0.9.3"];
 const SCRIPT: &str = include_str!("foreign.py");
 
-/// The interpreter that has them.
-fn python() -> PathBuf {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scripts/foreign");
-    let output = Command::new(script).arg("pypi").args(PACKAGES).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    Path::new(String::from_utf8(output.stdout).unwrap().trim()).join("bin/python")
-}
-
 fn foreign(fixture: &Fixture, arguments: &[&str]) -> Value {
-    let mut command = Command::new(python());
+    let mut command = Command::new(python(&PACKAGES));
     command.args(["-c", SCRIPT]).args(arguments).current_dir(fixture.here());
     let output = command.output().unwrap();
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));

@@ -1,32 +1,9 @@
 //! Other people's validators, as `scripts/foreign` installs them.
 
-use std::io::Write as _;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::Path;
+use std::process::Command;
 
-/// The directory in which `packages` are.
-fn place(kind: &str, packages: &[&str]) -> PathBuf {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scripts/foreign");
-    let target = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).parent().unwrap().to_owned();
-    let mut command = Command::new(script);
-    let output = command.arg(kind).args(packages).env("CARGO_TARGET_DIR", target).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    PathBuf::from(String::from_utf8(output.stdout).unwrap().trim_end())
-}
-
-/// Runs a program with `input` and gives what it prints.
-fn run(command: &mut Command, input: &str) -> String {
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut stdin = child.stdin.take().unwrap();
-    let input = input.to_owned();
-    let writer = std::thread::spawn(move || stdin.write_all(input.as_bytes()));
-    let output = child.wait_with_output().unwrap();
-    let told = [output.stdout.as_slice(), &output.stderr].map(String::from_utf8_lossy).concat();
-    assert!(output.status.success(), "{told}");
-    writer.join().unwrap().unwrap();
-    String::from_utf8(output.stdout).unwrap()
-}
+use suture_test_support::{foreign, pipe, python};
 
 /// The errors that the BSI's CSAF validator finds in `documents` (one per line): schema and
 /// mandatory tests.
@@ -49,10 +26,10 @@ for (const line of readFileSync(0, 'utf8').split('\\n').filter(Boolean)) {
 }
 console.log(count + ' documents, ' + (mandatory.length > 30 ? 'all tests' : 'tests are missing'))
 ";
-    let modules = place("npm", &["@secvisogram/csaf-validator-lib@2.0.10"]);
+    let modules = foreign("npm", &["@secvisogram/csaf-validator-lib@2.0.10"]);
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("csaf-{}.mjs", std::process::id()));
     std::fs::write(&program, PROGRAM).unwrap();
-    run(Command::new("node").arg(program).arg(modules), documents)
+    pipe(Command::new("node").arg(program).arg(modules), documents)
 }
 
 /// Runs `check-jsonschema` on `documents` with one of the schemas beside this file, or panics with
@@ -68,8 +45,8 @@ pub(crate) fn check_schema(schema: &str, documents: &[String]) {
     // Tests of the command line use this file too.
     let crates = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let schema = format!("{crates}/core/suture-advisory/tests/schema/{schema}.schema.json");
-    let program = place("pypi", &["check-jsonschema==0.33.3"]).join("bin/check-jsonschema");
-    run(Command::new(program).args(["--schemafile", &schema]).args(files), "");
+    let program = foreign("pypi", &["check-jsonschema==0.33.3"]).join("bin/check-jsonschema");
+    pipe(Command::new(program).args(["--schemafile", &schema]).args(files), "");
     std::fs::remove_dir_all(directory).unwrap();
 }
 
@@ -81,6 +58,5 @@ for line in filter(None, sys.stdin.read().split('\\n')):
     document = vexipy.Document.from_json(line)
     print(' '.join(str(statement.status.value) for statement in document.statements))
 ";
-    let python = place("pypi", &["vexipy==0.3.0"]).join("bin/python");
-    run(Command::new(python).args(["-c", PROGRAM]), documents)
+    pipe(Command::new(python(&["vexipy==0.3.0"])).args(["-c", PROGRAM]), documents)
 }

@@ -216,9 +216,19 @@ fn there_is_nothing_to_render_before_there_is_a_version() {
 #[test]
 fn the_three_documents() {
     let advisory = in_stage(Stage::Published);
-    insta::assert_snapshot!("csaf", serde_json::to_string_pretty(&csaf(&advisory)).unwrap());
+    // Hides the program's version, which follows `before`.
+    let redact = |text: String, before: &str| {
+        text.replacen(&[before, env!("CARGO_PKG_VERSION")].concat(), &[before, "[version]"].concat(), 1)
+    };
+    insta::assert_snapshot!(
+        "csaf",
+        redact(serde_json::to_string_pretty(&csaf(&advisory)).unwrap(), "\"version\": \"")
+    );
     insta::assert_snapshot!("osv", serde_json::to_string_pretty(&osv(&advisory)).unwrap());
-    insta::assert_snapshot!("openvex", serde_json::to_string_pretty(&openvex(&advisory)).unwrap());
+    insta::assert_snapshot!(
+        "openvex",
+        redact(serde_json::to_string_pretty(&openvex(&advisory)).unwrap(), "suture ")
+    );
     assert_eq!(csaf::file_name(&advisory), "redis-24834.json");
     assert_eq!(csaf::status(&advisory), "final");
     assert_eq!(csaf::status(&in_stage(Stage::Embargoed)), "draft");

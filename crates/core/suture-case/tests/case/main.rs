@@ -4,7 +4,6 @@ mod cases;
 mod classes;
 mod classified;
 mod edits;
-mod foreign;
 mod mutants;
 mod severity;
 mod sources;

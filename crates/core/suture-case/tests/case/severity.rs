@@ -1,9 +1,10 @@
 //! CVSS: scores are those of another implementation, and what is not a vector is refused.
 
+use std::process::Command;
+
 use proptest::prelude::*;
 use suture_case::severity::{Rating, Scored, Severity, VectorV3, VectorV4};
-
-use crate::foreign;
+use suture_test_support::{pipe, python};
 
 /// Red Hat's `cvss`.
 const OTHER: &[&str] = &["cvss==3.6"];
@@ -140,7 +141,7 @@ fn v4_grid() -> Vec<String> {
 #[test]
 fn scores_are_those_of_another_implementation() {
     let grid: Vec<String> = v3_grid().into_iter().chain(v4_grid()).collect();
-    let theirs = foreign::python(SCORES, OTHER, &grid.join("\n"));
+    let theirs = pipe(Command::new(python(OTHER)).args(["-c", SCORES]), &grid.join("\n"));
     let theirs: Vec<&str> = theirs.lines().collect();
     assert_eq!(theirs.len(), grid.len());
     let differing: Vec<String> = grid

@@ -8,8 +8,7 @@ use suture_case::inputs::Input;
 use suture_case::table::{Table, built_in};
 use suture_case::urgency::decide;
 use suture_case::values::Day;
-
-use crate::foreign;
+use suture_test_support::foreign;
 
 fn day() -> Day {
     "2026-10-30".parse().unwrap()
@@ -41,7 +40,7 @@ for path in sys.argv[1:]:
 
 #[test]
 fn rows_are_those_of_the_package_of_cert_cc() {
-    let package = foreign::place("wheel", &["certcc-ssvc==2026.10.0"]).join("ssvc/decision_tables");
+    let package = foreign("wheel", &["certcc-ssvc==2026.10.0"]).join("ssvc/decision_tables");
     let files = ["cisa/bod_2604_dt.py", "cisa/cisa_coordinate_dt.py", "ssvc/deployer_dt.py"];
     let output = Command::new("python3")
         .args(["-c", MAPPINGS])

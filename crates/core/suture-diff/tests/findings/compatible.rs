@@ -3,8 +3,7 @@
 use suture_diff::{Comparison, Debug, Options, compare};
 use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections};
-
-use crate::program::compile;
+use suture_test_support::compile;
 
 fn compared(old: &str, new: &str, reason: Option<&str>) -> Comparison {
     let program = |members: &str, add: u32| {

@@ -2,8 +2,7 @@
 
 use suture_diff::{Debug, Options, compare};
 use suture_elf::Build;
-
-use crate::program::compile;
+use suture_test_support::compile;
 
 /// Names of the functions that changed between two programs of these sources.
 fn changed((name, old, new): (&str, &str, &str), compiler: &str, arguments: &[&str]) -> Vec<String> {

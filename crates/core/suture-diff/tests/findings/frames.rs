@@ -7,8 +7,7 @@ use suture_delta::model::{Range, RelocationKind, Section, SectionKind, Target};
 use suture_diff::frames::{Origin, Outside, Piece, Rules, UnwindError};
 use suture_elf::Build;
 use suture_elf::frames::{Frames, Identity, Pointer, Table};
-
-use crate::program::{Program, compile};
+use suture_test_support::{Program, compile};
 
 const CPP: &str = r#"
 struct A { int a; A(int x) : a(x) {} ~A(); };

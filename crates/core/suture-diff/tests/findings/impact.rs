@@ -8,8 +8,7 @@ use suture_diff::critical::{Marked, Marks, Start, critical_paths, unmatched};
 use suture_diff::impact::CallGraph;
 use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections, Inlined};
-
-use crate::program::{Program, compile, compile_all};
+use suture_test_support::{Program, compile, compile_all};
 
 const CALLS: &str = r#"
 #define KEEP __attribute__((noinline, noclone))
@@ -154,7 +153,7 @@ fn paths(changed: &[&str]) -> Vec<(String, String, String, Vec<String>)> {
     let build = Build::parse(&program.bytes).unwrap();
     let sections = DebugSections::load(&build).unwrap();
     let debug = DebugInfo::new(&sections).unwrap();
-    let files_of = |address| debug.line_at(address).map(|line| line.file).into_iter().collect();
+    let files_of = |address| debug.function_at(address).map(|function| function.file).into_iter().collect();
     let start = |name: &&str| Start { address: address(&build, name), reads: None };
     let changed: Vec<Start> = changed.iter().map(start).collect();
     let marks = Marks::parse(MARKS).unwrap();

@@ -7,7 +7,6 @@ mod impact;
 mod many_units;
 mod mutants;
 mod owned;
-mod program;
 mod same_names;
 mod touched;
 mod types;

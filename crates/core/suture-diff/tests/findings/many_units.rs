@@ -5,11 +5,10 @@
 
 use std::fmt::Write;
 
-use suture_diff::types::{FunctionPair, LayoutChange, Variables, compare_layouts};
+use suture_diff::types::{FunctionPair, LayoutChange, Units, Variables, compare_layouts};
 use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections};
-
-use crate::program::{Program, compile_all};
+use suture_test_support::{Program, compile_all};
 
 const PARTS: usize = 24;
 
@@ -64,7 +63,14 @@ fn compared(units: usize) -> (Vec<LayoutChange>, u64) {
     assert_eq!(functions.len(), 2 * units);
     let mut found = Vec::new();
     let counted = allocation_counter::measure(|| {
-        found = compare_layouts(&old, &new, &functions, &Variables::default(), &str::to_owned).unwrap();
+        found = compare_layouts(
+            (&old, &new),
+            &functions,
+            &Variables::default(),
+            &str::to_owned,
+            &Units::default(),
+        )
+        .unwrap();
     });
     (found, counted.count_total)
 }

@@ -7,8 +7,7 @@ use suture_diff::Options;
 use suture_diff::compare::{Debug, compare};
 use suture_elf::debug::{DebugInfo, DebugSections};
 use suture_elf::{Build, SymbolKind};
-
-use crate::program::{Program, compile};
+use suture_test_support::{Program, compile};
 
 const SOURCE: &str = r#"
 #include <stdio.h>

@@ -5,8 +5,7 @@ use suture_delta::report::{Report, Verdict};
 use suture_diff::{Debug, Options, compare};
 use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections};
-
-use crate::program::{Program, compile_all};
+use suture_test_support::{Program, compile_all};
 
 /// A function without type and size, with a label inside; one that only its file sees; and data
 /// that only labels name.

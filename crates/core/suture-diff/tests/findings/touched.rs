@@ -5,8 +5,7 @@ use suture_diff::critical::Marks;
 use suture_diff::{Comparison, DataAction, Debug, Options, compare};
 use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections};
-
-use crate::program::{Program, compile, compile_all};
+use suture_test_support::{Program, compile, compile_all};
 
 const OPTIONS: [&str; 5] = ["-g", "-O2", "-fPIE", "-Wl,--emit-relocs", "-Wl,--build-id"];
 const HEAD: &str = "#include <stdio.h>\n#define KEEP __attribute__((noinline, noclone))\n";

@@ -1,10 +1,9 @@
 //! Changed layouts of types.
 
-use suture_diff::types::{FunctionPair, LayoutChange, LayoutChangeKind, Variables, compare_layouts};
+use suture_diff::types::{FunctionPair, LayoutChange, LayoutChangeKind, Units, Variables, compare_layouts};
 use suture_elf::Build;
 use suture_elf::debug::{DebugInfo, DebugSections};
-
-use crate::program::{Program, compile};
+use suture_test_support::{Program, compile, compile_all};
 
 /// Compares two programs with respect to the functions and objects of these names; a function that
 /// the old program lacks is new.
@@ -25,7 +24,8 @@ fn changes(old: &Program, new: &Program, functions: &[&str], objects: &[&str]) -
         .map(|name| (find(&builds[0], name).unwrap(), find(&builds[1], name).unwrap()))
         .collect();
     let variables = Variables { objects, thread_locals: Vec::new() };
-    compare_layouts(&old_debug, &new_debug, &functions, &variables, &str::to_owned).unwrap()
+    compare_layouts((&old_debug, &new_debug), &functions, &variables, &str::to_owned, &Units::default())
+        .unwrap()
 }
 
 /// The changes reported for two C programs with different declarations. `use_it` is the changed
@@ -171,7 +171,7 @@ fn a_type_that_the_unit_sees_for_the_first_time_is_found_elsewhere() {
             "struct s {{ {fields} }}; struct s one; int use_it(struct s *);\n\
              int main(void) {{ return one.last + use_it(&one); }}"
         );
-        crate::program::compile_all("gcc", &["-g"], &[("first.c", &first), ("second.c", code)])
+        compile_all("gcc", &["-g"], &[("first.c", &first), ("second.c", code)])
     };
     let old = program("int a; int last;", "struct s; int use_it(struct s *p) { return p != 0; }");
     let code =

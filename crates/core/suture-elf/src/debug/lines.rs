@@ -3,21 +3,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use gimli::ColumnType;
-
 use super::error::DebugError;
 use super::{DebugInfo, Slice};
-
-/// A place in the source.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct SourceLine {
-    /// Path as passed to the compiler: relative to where it ran, or absolute.
-    pub file: String,
-    /// Line, from 1.
-    pub line: u32,
-    /// Column, from 1; 0 for the whole line.
-    pub column: u32,
-}
 
 /// The line table of a unit. Only the most recently used sequence is kept decoded.
 #[derive(Debug)]
@@ -32,9 +19,7 @@ pub(super) struct Lines<'s> {
 #[derive(Debug, Clone, Copy)]
 struct Row {
     address: u64,
-    file: u64,
     line: u32,
-    column: u32,
 }
 
 impl<'s> Lines<'s> {
@@ -48,14 +33,6 @@ impl<'s> Lines<'s> {
         Ok(Self { program: Some(program), sequences, last: RefCell::default() })
     }
 
-    fn row(&self, address: u64) -> Option<Row> {
-        let number = self.sequences.partition_point(|s| s.start <= address).checked_sub(1)?;
-        self.sequences.get(number).filter(|sequence| address < sequence.end)?;
-        let rows = self.rows(number).ok()?;
-        let next = rows.partition_point(|row| row.address <= address);
-        rows.get(next.checked_sub(1)?).copied().filter(|row| row.line != 0)
-    }
-
     fn rows(&self, number: usize) -> Result<Rc<[Row]>, DebugError> {
         if let Some((_, rows)) = self.last.borrow().as_ref().filter(|(last, _)| *last == number) {
             return Ok(Rc::clone(rows));
@@ -64,12 +41,8 @@ impl<'s> Lines<'s> {
         if let (Some(program), Some(sequence)) = (&self.program, self.sequences.get(number)) {
             let mut machine = program.resume_from(sequence);
             while let Some((_, row)) = machine.next_row()?.filter(|(_, row)| !row.end_sequence()) {
-                let column = match row.column() {
-                    ColumnType::LeftEdge => 0,
-                    ColumnType::Column(column) => u32::try_from(column.get()).unwrap_or(0),
-                };
                 let line = row.line().and_then(|line| u32::try_from(line.get()).ok()).unwrap_or(0);
-                rows.push(Row { address: row.address(), file: row.file_index(), line, column });
+                rows.push(Row { address: row.address(), line });
             }
         }
         // The last of several rows for one address is the one that holds.
@@ -98,22 +71,6 @@ impl DebugInfo<'_> {
     pub fn line_numbers_in(&self, start: u64, end: u64) -> Vec<(u64, u32)> {
         let rows = self.units_at(start).find_map(|unit| self.lines(unit).ok()?.rows_in(start, end));
         rows.unwrap_or_default().iter().map(|row| (row.address.max(start), row.line)).collect()
-    }
-
-    /// The source line of the instruction at `address`. For inlined code it is the line in the
-    /// function that was inlined: where the instruction was written.
-    pub fn line_at(&self, address: u64) -> Option<SourceLine> {
-        let (unit, row) = self.row_at(address)?;
-        Some(SourceLine { file: self.file_name(unit, row.file)?, line: row.line, column: row.column })
-    }
-
-    /// Only the line number, which is cheaper for frequent lookups.
-    pub fn line_number_at(&self, address: u64) -> Option<u32> {
-        self.row_at(address).map(|(_, row)| row.line)
-    }
-
-    fn row_at(&self, address: u64) -> Option<(u32, Row)> {
-        self.units_at(address).find_map(|unit| Some((unit, self.lines(unit).ok()?.row(address)?)))
     }
 
     /// Path of a file of the unit's line table, as passed to the compiler.

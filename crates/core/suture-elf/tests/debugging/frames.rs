@@ -6,8 +6,7 @@ use gimli::UnwindSection;
 use proptest::prelude::*;
 use suture_elf::frames::{Frames, Pointer};
 use suture_elf::{Build, Slot, SymbolKind};
-
-use crate::program::{Program, compile};
+use suture_test_support::{Program, compile};
 
 const THROWS: &str = r#"
 struct A { int a; A(int x) : a(x) {} A(const A& o) : a(o.a) {} ~A(); };

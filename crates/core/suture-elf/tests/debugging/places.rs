@@ -3,8 +3,9 @@
 use proptest::prelude::*;
 use suture_elf::Build;
 use suture_elf::debug::{DebugError, DebugInfo, DebugSections};
+use suture_test_support::{Program, compile, compile_all};
 
-use crate::program::{Program, address, compile, compile_all};
+use crate::program::address;
 
 /// Line 2 is inlined into line 6.
 const INLINED: &str = "\
@@ -23,6 +24,12 @@ fn with_debug<T>(program: &Program, ask: impl FnOnce(&Build<'_>, &DebugInfo<'_>)
     let sections = DebugSections::load(&build).unwrap();
     let debug = DebugInfo::new(&sections).unwrap();
     ask(&build, &debug)
+}
+
+/// The line of the instruction at `address`.
+fn line_at(debug: &DebugInfo<'_>, address: u64) -> Option<u32> {
+    let rows = debug.line_numbers_in(address, address.saturating_add(1));
+    rows.last().map(|(_, line)| *line).filter(|line| *line != 0)
 }
 
 /// Every kind of debug information that the lookup has to understand.
@@ -48,16 +55,11 @@ fn lines_follow_the_inlined_source() {
         with_debug(&program, |build, debug| {
             let outer = build.symbols().iter().find(|symbol| symbol.name == "outer").unwrap();
             let inside = outer.address..outer.address + outer.size;
-            let lines: Vec<_> = inside.clone().filter_map(|address| debug.line_at(address)).collect();
-            assert_eq!(lines.len() as u64, outer.size, "{}: every byte has a line", program.name);
-            assert!(lines.iter().all(|line| line.file == "inlined.c"), "{}: {lines:?}", program.name);
-            let seen: Vec<u32> = lines.iter().map(|line| line.line).collect();
+            let seen: Vec<u32> = inside.filter_map(|address| line_at(debug, address)).collect();
+            assert_eq!(seen.len() as u64, outer.size, "{}: every byte has a line", program.name);
             assert!(seen.contains(&2), "{}: the inlined line is missing in {seen:?}", program.name);
             assert!(seen.contains(&6) || seen.contains(&7), "{}: {seen:?}", program.name);
             assert!(seen.iter().all(|line| [2, 5, 6, 7].contains(line) || *line == 4), "{seen:?}");
-            for address in inside {
-                assert_eq!(debug.line_number_at(address), debug.line_at(address).map(|line| line.line));
-            }
         });
     }
 }
@@ -67,7 +69,7 @@ fn addresses_outside_have_no_lines() {
     for program in variants() {
         with_debug(&program, |build, debug| {
             for nowhere in [0, 1, build.section(".data").unwrap().address, u64::MAX] {
-                assert_eq!(debug.line_at(nowhere), None, "{}", program.name);
+                assert_eq!(line_at(debug, nowhere), None, "{}", program.name);
                 assert_eq!(debug.function_at(nowhere), None);
             }
         });
@@ -82,8 +84,8 @@ fn functions_are_where_they_are_declared() {
             assert_eq!((outer.name.as_str(), outer.file.as_str(), outer.line), ("outer", "inlined.c", 4));
             assert_eq!(outer.unit, "inlined.c", "{}", program.name);
             assert!(outer.directory.starts_with('/'));
-            let main = debug.source_file_of(address(build, "main"));
-            assert_eq!(main.as_deref(), Some("inlined.c"), "{}", program.name);
+            let main = debug.function_at(address(build, "main")).unwrap();
+            assert_eq!(main.unit, "inlined.c", "{}", program.name);
         });
     }
 }
@@ -111,7 +113,7 @@ fn locals_know_their_file_after_link_time_optimisation() {
     let program = compile_all("gcc", &["-O1", "-g", "-flto", "-fno-ipa-icf", "-fno-ipa-cp"], &files);
     with_debug(&program, |build, debug| {
         let same = build.symbols().iter().filter(|symbol| symbol.name.starts_with("same"));
-        let mut files: Vec<_> = same.map(|symbol| debug.source_file_of(symbol.address).unwrap()).collect();
+        let mut files: Vec<_> = same.map(|symbol| debug.function_at(symbol.address).unwrap().unit).collect();
         files.sort();
         assert_eq!(files, ["first.c", "second.c"]);
     });
@@ -133,7 +135,7 @@ fn a_build_without_debug_information_says_so() {
     let program = compile("gcc", &["-O2"], ("inlined.c", INLINED));
     with_debug(&program, |build, debug| {
         assert!(debug.is_empty());
-        assert_eq!(debug.line_at(address(build, "main")), None);
+        assert_eq!(line_at(debug, address(build, "main")), None);
     });
 }
 
@@ -156,7 +158,7 @@ fn compressed_debug_information_is_read() {
         let program = compile("gcc", &["-O2", "-g3", &option], ("inlined.c", INLINED));
         with_debug(&program, |build, debug| {
             assert_eq!(build.section(".zdebug_info").is_some(), kind == "zlib-gnu");
-            assert!(debug.line_at(address(build, "main")).is_some(), "{kind}");
+            assert!(line_at(debug, address(build, "main")).is_some(), "{kind}");
         });
     }
 }
@@ -172,8 +174,8 @@ fn rust_functions_have_their_lines() {
             let outer = build.symbols().iter().find(named).unwrap();
             let function = debug.function_at(outer.address).unwrap();
             assert_eq!((function.name.as_str(), function.line), ("outer", 2), "{}", program.name);
-            let line = debug.line_at(outer.address).unwrap();
-            assert!(line.file.ends_with("lines.rs") && line.line == 2, "{line:?}");
+            assert!(function.file.ends_with("lines.rs"), "{}", function.file);
+            assert_eq!(line_at(debug, outer.address), Some(2), "{}", program.name);
         });
     }
 }
@@ -185,9 +187,7 @@ fn ask_all(bytes: &[u8], functions: &[u64], object: u64) {
     let Ok(debug) = DebugInfo::new(&sections) else { return };
     let _ = debug.producers();
     for function in functions {
-        for address in *function..*function + 16 {
-            debug.line_at(address);
-        }
+        debug.line_numbers_in(*function, *function + 16);
         debug.function_at(*function);
         let _ = debug.signature_at(*function);
         let Ok(uses) = debug.uses(*function) else { continue };

@@ -2,8 +2,9 @@
 
 use suture_elf::Build;
 use suture_elf::debug::{Aggregate, DebugInfo, DebugSections, EntryId, MemberPosition, Shape};
+use suture_test_support::{Program, compile, compile_all};
 
-use crate::program::{Program, address, compile};
+use crate::program::address;
 
 fn with_debug<T>(program: &Program, ask: impl FnOnce(&Build<'_>, &DebugInfo<'_>) -> T) -> T {
     let build = Build::parse(&program.bytes).unwrap();
@@ -201,7 +202,7 @@ fn a_small_unit_without_types_is_believed() {
             "void small(void); int n; void other(void) { n++; } int main(void) { small(); return n; }",
         ),
     ];
-    let program = crate::program::compile_all("gcc", &["-g", "-O1"], &files);
+    let program = compile_all("gcc", &["-g", "-O1"], &files);
     with_debug(&program, |build, debug| {
         assert!(debug.knows_types_at(address(build, "small")).unwrap());
     });

@@ -4,8 +4,7 @@
 //! The search is therefore planned up front, cheapest signatures first. Signatures that name an
 //! unknown OpenSSH fingerprint come last.
 
-use super::Received;
-use crate::envelope::{EnvelopeSignature, IN_TOTO};
+use crate::envelope::{Envelope, EnvelopeSignature, IN_TOTO};
 use crate::root::TrustRoot;
 
 /// The cost of one signature check, in equivalent bytes hashed.
@@ -24,9 +23,9 @@ pub(super) struct Search {
 
 impl Search {
     /// Plans the search over all received envelopes.
-    pub(super) fn plan(root: &TrustRoot, received: &[Received<'_>]) -> Self {
+    pub(super) fn plan(root: &TrustRoot, envelopes: &[&Envelope]) -> Self {
         let (mut untrusted, mut unnamed) = (0_usize, Vec::new());
-        for envelope in received.iter().map(|received| received.envelope) {
+        for envelope in envelopes {
             if envelope.payload_type != IN_TOTO {
                 continue;
             }

@@ -1,6 +1,6 @@
 //! People who have left: what the trust root lists keeps counting, and nothing else does.
 
-use suture_trust::{Digest, Kind, Received, Role, Statement, TrustRoot, Verified, verify};
+use suture_trust::{Digest, Kind, Role, Statement, TrustRoot, Verified, verify};
 
 use crate::fixture::{
     BOB, CAROL, CAROLS_OTHER, DAVE_EXPIRED, ERIN_REVOKED, accepted, approved, bundle, code, now, refused,
@@ -18,9 +18,7 @@ fn table(name: &str, listed: &[&Statement]) -> String {
 
 fn judged(table: &str, signed: &[(&Statement, u8)], at: &str) -> Verified {
     let envelopes: Vec<_> = signed.iter().map(|(statement, key)| sign(statement, *key)).collect();
-    let received: Vec<_> =
-        envelopes.iter().map(|envelope| Received { envelope, known_since: None }).collect();
-    verify(&TrustRoot::parse(&(root_text() + table)).unwrap(), bundle(), &received, time(at))
+    verify(&TrustRoot::parse(&(root_text() + table)).unwrap(), bundle(), &envelopes, time(at))
 }
 
 #[test]

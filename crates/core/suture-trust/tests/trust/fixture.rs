@@ -3,8 +3,8 @@
 use ed25519_dalek::{Signer as _, SigningKey};
 use jiff::Timestamp;
 use suture_trust::{
-    Accepted, BasicPredicate, Digest, Envelope, IN_TOTO, Predicate, PublicKey, Received, Refusal, Role,
-    SignError, Signer, Statement, Subject, TrustRoot, Verified, Withdrawal,
+    Accepted, BasicPredicate, Digest, Envelope, IN_TOTO, Predicate, PublicKey, Refusal, Role, SignError,
+    Signer, Statement, Subject, TrustRoot, Verified, Withdrawal,
 };
 
 /// A key in memory: the same for the same number.
@@ -117,21 +117,12 @@ pub(crate) fn withdrawn(role: Role, signed_on: &str, refusal: &Statement) -> Sta
     about(bundle(), Predicate::Withdrawn(Withdrawal { signed_on, role, refusal, comment: String::new() }))
 }
 
-/// Verifies with nothing known about when the envelopes were made.
 pub(crate) fn verify(envelopes: &[Envelope]) -> Verified {
     verify_at(envelopes, now())
 }
 
 pub(crate) fn verify_at(envelopes: &[Envelope], now: Timestamp) -> Verified {
-    let received: Vec<_> =
-        envelopes.iter().map(|envelope| Received { envelope, known_since: None }).collect();
-    suture_trust::verify(&root(), bundle(), &received, now)
-}
-
-/// Verifies one that a log has had since `known_since`.
-pub(crate) fn verify_logged(envelope: &Envelope, known_since: &str) -> Verified {
-    let received = [Received { envelope, known_since: Some(time(known_since)) }];
-    suture_trust::verify(&root(), bundle(), &received, now())
+    suture_trust::verify(&root(), bundle(), envelopes, now)
 }
 
 /// The code of the one reason for which the one envelope is rejected.

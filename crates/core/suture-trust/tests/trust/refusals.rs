@@ -1,6 +1,6 @@
 //! A refusal blocks until its own signer takes it back.
 
-use suture_trust::{Envelope, IN_TOTO, Reason, Received, Role, TrustRoot};
+use suture_trust::{Envelope, IN_TOTO, Reason, Role, TrustRoot};
 
 use crate::fixture::{
     BOB, CAROL, CAROLS_OTHER, DAVE_EXPIRED, ERIN_REVOKED, MemoryKey, STRANGER, approved, bundle, now,
@@ -83,10 +83,9 @@ fn expired_and_revoked_keys() {
 #[test]
 fn it_stands_while_its_signer_is_in_the_root() {
     let envelope = sign(&refused(Role::Reviewer, MAY), BOB);
-    let received = [Received { envelope: &envelope, known_since: None }];
     let standing = |text: &str| {
         let root = TrustRoot::parse(text).unwrap();
-        suture_trust::verify(&root, bundle(), &received, now()).refusals().count()
+        suture_trust::verify(&root, bundle(), [&envelope], now()).refusals().count()
     };
     let text = root_text();
     let bob = text.find("[[principal]]\nname = \"bob\"").unwrap();

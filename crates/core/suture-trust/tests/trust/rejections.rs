@@ -4,7 +4,7 @@ use suture_trust::{Digest, Envelope, IN_TOTO, Kind, Predicate, Reason, Role};
 
 use crate::fixture::{
     ALICE, BOB, CAROL, CAROLS_OTHER, DAVE_EXPIRED, ERIN_REVOKED, MemoryKey, STRANGER, about, accepted,
-    approved, bundle, code, now, said, sign, time, verify, verify_at, verify_logged,
+    approved, bundle, code, now, said, sign, time, verify, verify_at,
 };
 
 const MAY: &str = "2030-05-20T10:00:00Z";
@@ -42,14 +42,16 @@ fn a_revoked_key() {
     assert_eq!(verified.rejected[0].principal.as_deref(), Some("erin"));
 }
 
-/// Anyone who has stolen a key writes any date; only a log can tell that a statement is older than
-/// the theft.
+/// Anyone who has stolen a key can write any date.
 #[test]
 fn a_revoked_key_with_an_old_date() {
     let envelope = sign(&approved(Role::Approver, "2030-02-01T00:00:00Z"), ERIN_REVOKED);
     assert_eq!(code(&verify(std::slice::from_ref(&envelope))), "key-revoked");
-    assert_eq!(code(&verify_logged(&envelope, "2030-05-01T00:00:00Z")), "key-revoked");
-    accepted(&verify_logged(&envelope, "2030-04-30T23:59:59Z"));
+    assert_eq!(
+        code(&verify_at(std::slice::from_ref(&envelope), time("2030-05-01T00:00:00Z"))),
+        "key-revoked"
+    );
+    accepted(&verify_at(&[envelope], time("2030-04-30T23:59:59Z")));
 }
 
 #[test]
@@ -58,8 +60,8 @@ fn an_expired_key() {
     assert_eq!(code(&verify(&[late])), "key-expired");
     let in_time = sign(&approved(Role::Approver, "2030-02-28T23:59:59Z"), DAVE_EXPIRED);
     assert_eq!(code(&verify(std::slice::from_ref(&in_time))), "key-expired");
-    assert_eq!(code(&verify_logged(&in_time, "2030-03-01T00:00:00Z")), "key-expired");
-    accepted(&verify_logged(&in_time, "2030-02-28T23:59:59Z"));
+    assert_eq!(code(&verify_at(std::slice::from_ref(&in_time), time("2030-03-01T00:00:00Z"))), "key-expired");
+    accepted(&verify_at(&[in_time], time("2030-02-28T23:59:59Z")));
 }
 
 #[test]
@@ -139,9 +141,6 @@ fn a_statement_from_the_future() {
     let at = |signed_on: &str| verify_at(&[sign(&approved(Role::Approver, signed_on), CAROL)], now);
     accepted(&at("2030-06-01T12:05:00Z"));
     assert_eq!(code(&at("2030-06-01T12:05:01Z")), "from-the-future");
-    // A log can't have had it before it was signed.
-    let envelope = sign(&approved(Role::Approver, MAY), CAROL);
-    assert_eq!(code(&verify_logged(&envelope, "2030-05-20T09:00:00Z")), "from-the-future");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Interoperability with python-tuf, in both directions.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use jiff::Timestamp;
@@ -13,12 +13,9 @@ use crate::server::Server;
 const PACKAGES: [&str; 3] = ["tuf==6.0.0", "securesystemslib==1.3.1", "cryptography==46.0.3"];
 
 fn python(script: &str, arguments: &[&str]) -> String {
-    let foreign = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scripts/foreign");
-    let installed = Command::new(foreign).arg("pypi").args(PACKAGES).output().unwrap();
-    assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
-    let dir = PathBuf::from(String::from_utf8(installed.stdout).unwrap().trim());
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/channel").join(script);
-    let output = Command::new(dir.join("bin/python")).arg(script).args(arguments).output().unwrap();
+    let output =
+        Command::new(suture_test_support::python(&PACKAGES)).arg(script).args(arguments).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }

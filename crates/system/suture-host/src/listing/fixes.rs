@@ -8,7 +8,7 @@ use suture_fleet_api::software::{Component, Ecosystem, LoadedFile, Service};
 use suture_process::TargetProcess;
 use suture_proposal::bundle::{Opened, Record};
 use suture_proposal::update::{Fate, ported};
-use suture_trust::{Digest, Probed, Received};
+use suture_trust::{Digest, Probed};
 
 use super::Process;
 use crate::engine::live::applied::{Applied, PatchState};
@@ -48,9 +48,7 @@ fn probed(file: &Path, digest: Digest) -> Option<Probed> {
     };
     let root = statement_file::read_root(&trust).ok()?;
     let lines = StatementFile::of(file, None).read_for(&root).ok()?;
-    let received: Vec<_> =
-        lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
-    Some(suture_trust::verify(&root, digest, &received, jiff::Timestamp::now()).probed())
+    Some(suture_trust::verify(&root, digest, lines.envelopes(), jiff::Timestamp::now()).probed())
 }
 
 /// Reads the bundles in `named` files and directories, or else those in the `usual` directories.

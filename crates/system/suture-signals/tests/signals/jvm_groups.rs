@@ -5,15 +5,17 @@ use std::process::Command;
 
 use nix::sys::signal::Signal;
 use suture_signals::groups::{discover, voting_state};
+use suture_test_support::foreign;
 
-use crate::rig::{Daemon, common_identity, foreign, member, ports, sees, until, votes};
+use crate::rig::{Daemon, common_identity, member, ports, sees, until, votes};
 
 const JAVA: &str = "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m -cp";
 
 #[test]
 fn zookeeper() {
     let needed = ["io.dropwizard.metrics:metrics-core:4.1.12.1", "org.xerial.snappy:snappy-java:1.1.10.5"];
-    let jars = foreign(&["maven", "org.apache.zookeeper:zookeeper:3.8.3", needed[0], needed[1]]);
+    let jars = foreign("maven", &["org.apache.zookeeper:zookeeper:3.8.3", needed[0], needed[1]]);
+    let jars = jars.display();
     let ((host, port), folder) = (ports(), tempfile::tempdir().unwrap());
     let lines = [0, 1, 2]
         .map(|id| format!("server.{id} = {host}:{}:{};{host}:{}", port + 10 + id, port + 20 + id, port + id));
@@ -46,7 +48,10 @@ fn zookeeper() {
 }
 
 fn kraft(version: &str) {
-    let java = format!("{JAVA} {}/*", foreign(&["maven", &format!("org.apache.kafka:kafka_2.13:{version}")]));
+    let java = format!(
+        "{JAVA} {}/*",
+        foreign("maven", &[&format!("org.apache.kafka:kafka_2.13:{version}")]).display()
+    );
     let ((host, port), folder) = (ports(), tempfile::tempdir().unwrap());
     let voters = [0, 1, 2].map(|id| format!("{id}@{host}:{}", port + id)).join(",");
     let file = |id| folder.path().join(format!("{id}.properties"));

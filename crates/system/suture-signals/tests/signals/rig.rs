@@ -13,6 +13,7 @@ use suture_agent::{GroupSettings, Settings, SignalSettings};
 use suture_fleet_api::signal::Reading;
 use suture_rollout::Membership;
 use suture_signals::{Sampler, groups};
+use suture_test_support::foreign;
 use tempfile::TempDir;
 
 pub(crate) fn parse(text: &str) -> Result<Sampler, String> {
@@ -114,15 +115,7 @@ pub(crate) fn serve(pages: Vec<String>) -> String {
 
 /// Builds the program of a Go package, once.
 pub(crate) fn go_program(package: &str) -> String {
-    format!("{}/program", foreign(&["go", package]))
-}
-
-/// The directory with something of a registry.
-pub(crate) fn foreign(arguments: &[&str]) -> String {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scripts/foreign");
-    let output = Command::new(script).args(arguments).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+    format!("{}/program", foreign("go", &[package]).display())
 }
 
 /// A process in a folder of its own. It is killed when this is dropped.

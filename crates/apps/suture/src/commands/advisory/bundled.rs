@@ -17,7 +17,7 @@ use suture_host::trust::permission;
 use suture_host::trust::statement_file;
 use suture_host::trust::statement_file::StatementFile;
 use suture_host::trust::trust_dir;
-use suture_trust::{Received, verify};
+use suture_trust::verify;
 
 use super::too_many;
 use crate::args::advisory::{BundledArgs, RenderArgs};
@@ -115,9 +115,7 @@ fn add_credit(
     };
     let root = statement_file::read_root(&trust)?;
     let lines = StatementFile::of(bundle, None).read_for(&root)?;
-    let received: Vec<Received<'_>> =
-        lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
-    let verified = verify(&root, patch.digest, &received, Timestamp::now());
+    let verified = verify(&root, patch.digest, lines.envelopes(), Timestamp::now());
     let lost = verified.rejected.len() + lines.unread.len();
     if lost > 0 {
         console.note(&format!(

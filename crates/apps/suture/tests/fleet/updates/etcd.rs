@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::net::TcpStream;
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -10,6 +9,7 @@ use reqwest::blocking::Client;
 use serde_json::{Value, json};
 use suture_fleet_api::act::Steering;
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
+use suture_test_support::foreign;
 
 use super::service::{FILE, Service};
 use crate::harness::{Fleet, QUICK, free_address, until};
@@ -18,11 +18,7 @@ const VERSIONS: [&str; 2] = ["3.6.15", "3.6.17"];
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
 fn built(version: &str) -> String {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scripts/foreign");
-    let output =
-        Command::new(script).args(["go", &format!("go.etcd.io/etcd/server/v3@v{version}")]).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    format!("{}/program", String::from_utf8(output.stdout).unwrap().trim())
+    format!("{}/program", foreign("go", &[&format!("go.etcd.io/etcd/server/v3@v{version}")]).display())
 }
 
 struct Group {

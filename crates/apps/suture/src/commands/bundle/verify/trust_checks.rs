@@ -11,7 +11,7 @@ use suture_host::trust::permission;
 use suture_host::trust::statement_file::StatementFile;
 use suture_host::trust::trust_dir;
 use suture_text::page::{clean, counted};
-use suture_trust::{Accepted, Lines, Received, Rejected, Verified, verify};
+use suture_trust::{Accepted, Lines, Rejected, Verified, verify};
 
 use super::{Check, CheckState};
 use crate::args::BundleVerifyArgs;
@@ -39,9 +39,7 @@ pub(super) fn checks(args: &BundleVerifyArgs, bytes: &[u8]) -> Result<Vec<Check>
     let case = permission::case_of(&patch, terms(&args.trust).case)?;
     let run = Use::Run { dark: args.dark };
     let now = Timestamp::now();
-    let received: Vec<_> =
-        lines.envelopes.iter().map(|(_, envelope)| Received { envelope, known_since: None }).collect();
-    let verified = verify(&authority.root, patch.digest, &received, now);
+    let verified = verify(&authority.root, patch.digest, lines.envelopes(), now);
     let (stops, policy) = match authorize(&authority, &patch, &lines, &run, case.as_ref(), now) {
         Ok(authorization) => {
             (!authorization.refusals.is_empty(), policy(&authorization, &authority.node.name))

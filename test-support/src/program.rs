@@ -3,19 +3,21 @@
 use std::path::Path;
 use std::process::Command;
 
-/// A linked program's bytes.
-pub(crate) struct Program {
-    pub(crate) bytes: Vec<u8>,
-    pub(crate) name: String,
+/// A linked program.
+pub struct Program {
+    /// The content of its file.
+    pub bytes: Vec<u8>,
+    /// The compiler and its options, for messages.
+    pub name: String,
 }
 
 /// Compiles `source` (its name's ending says which language) and links it.
-pub(crate) fn compile(compiler: &str, arguments: &[&str], (name, source): (&str, &str)) -> Program {
+pub fn compile(compiler: &str, arguments: &[&str], (name, source): (&str, &str)) -> Program {
     compile_all(compiler, arguments, &[(name, source)])
 }
 
 /// Compiles and links several files.
-pub(crate) fn compile_all(compiler: &str, arguments: &[&str], files: &[(&str, &str)]) -> Program {
+pub fn compile_all(compiler: &str, arguments: &[&str], files: &[(&str, &str)]) -> Program {
     let dir = tempfile::tempdir().expect("a directory for the program");
     for (name, source) in files {
         let path = dir.path().join(name);
