@@ -69,12 +69,24 @@ pub(super) fn rebuild(
     let mut outcomes = Vec::new();
     for ((delta, recorded), options) in deltas.iter().zip(&options) {
         let [old, new] = [&pair.old, &pair.new].map(|content| BuildFile { path, content });
-        let comparison = comparison::compare(&old, &new, options)?;
+        let mut comparison = comparison::compare(&old, &new, options)?;
+        // The id covers the name of the release that made the delta. Another release may make the same code.
+        if let Some(rebuilt) = &mut comparison.delta
+            && is_release(&delta.delta.meta.tool)
+        {
+            rebuilt.meta.tool.clone_from(&delta.delta.meta.tool);
+        }
         let rebuilt = comparison::written(&comparison)?.map(|file| format::id(&file).to_string());
         let found = Found { origin: &origin, build_ids: &build_ids, comparison: &comparison, id: rebuilt };
         outcomes.push(Outcome::of(delta, recorded, found));
     }
     Ok(Built { origin, outcomes })
+}
+
+/// Whether `tool` is `suture X.Y.Z`. Any other text must not end up in a reproduced delta.
+fn is_release(tool: &str) -> bool {
+    let is_number = |part: &str| part.parse::<u16>().is_ok_and(|number| number.to_string() == part);
+    tool.strip_prefix("suture ").is_some_and(|version| version.split('.').map(is_number).eq([true; 3]))
 }
 
 /// Also returns the notes of a rewrite.
@@ -168,4 +180,19 @@ fn base_patches(
         })
     };
     delta.delta.meta.on.iter().map(find).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_name_of_a_release_is_taken_from_the_bundle() {
+        assert!(is_release("suture 0.1.0") && is_release("suture 12.0.34"));
+        for other in
+            ["", "suture 0.1", "suture 0.1.0.0", "suture +0.1.0", "suture 0.1.0, audited", "gcc 0.1.0"]
+        {
+            assert!(!is_release(other), "{other}");
+        }
+    }
 }
