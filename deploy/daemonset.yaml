@@ -21,7 +21,7 @@ spec:
       tolerations: [{ operator: Exists }]
       containers:
         - name: agent
-          image: suture:0.1.0
+          image: suture:0.4.0
           securityContext:
             runAsUser: 0
             readOnlyRootFilesystem: true
