@@ -1,7 +1,7 @@
 //! Links `suture` so that it uses as little CPU as possible before it lowers its priority.
 //!
 //! The entry point requests short time slices. No dynamic linker runs before it, and nothing is
-//! relocated after it. See docs/decisions/link-suture-statically.md.
+//! relocated after it. See crates/system/suture-process/README.md.
 
 use std::ffi::OsStr;
 use std::io;

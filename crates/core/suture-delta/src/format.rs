@@ -9,7 +9,7 @@
 //!  Delta ─► validate ─► write ─► bytes ─► read ─► Delta ─► validate ─► write ─► the same bytes
 //! ```
 //!
-//! `docs/reference/formats/delta.md` describes the layout field by field.
+//! `FORMAT.md` of this crate describes the layout field by field.
 
 mod classes;
 mod elf;

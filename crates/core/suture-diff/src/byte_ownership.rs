@@ -3,7 +3,7 @@
 //! Functions and objects are compared by name, constants through their users, and loader and unwind
 //! tables by meaning. This module handles the rest: data with only a label, linker-gathered tables
 //! and unnamed code. [`pieces`] finds these bytes, and [`bytes`] refuses differences in them.
-//! [`inside`] refuses changed functions that they point into. docs/internals/comparison.md has the
+//! [`inside`] refuses changed functions that they point into. The crate's README has the
 //! table of sections.
 
 mod bytes;

@@ -1,5 +1,5 @@
 //! How the program itself is linked, and what it does before anything else
-//! (docs/decisions/link-suture-statically.md).
+//! (crates/system/suture-process/README.md).
 
 use std::path::Path;
 use std::process::Command;

@@ -1,8 +1,8 @@
 //! Every x86-64 relocation type and the value that the linker stores for it.
 //!
 //! Numbers and formulas: x86-64 psABI, table 4.10, and `include/elf/x86-64.h` of binutils for the
-//! last ones. The comparison works from this table alone, and `docs/reference/relocations.md` shows
-//! it.
+//! last ones. The comparison works from this table alone, and `docs/reference/refusals.md` lists
+//! the refused types.
 
 /// A relocation type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,27 +49,6 @@ pub enum Stored {
     ShortDistance,
     /// Written by the loader, and never left by the linker.
     Loader,
-}
-
-impl Stored {
-    /// How the comparison treats such a relocation.
-    pub fn treatment(self) -> &'static str {
-        match self {
-            Self::Nothing => "nothing is stored, nothing to carry",
-            Self::Size => "carried as a number",
-            Self::Address => "carried: the address in the process",
-            Self::Distance => "carried: the distance in the process",
-            Self::TableDistance => "carried in code: the offset table of the old build",
-            Self::FromTable => "carried: the distance from the offset table of the old build",
-            Self::SlotDistance => "carried: the slot of the old build, or a new one",
-            Self::SlotFromTable => "carried: the slot of the old build, or a new one, from its offset table",
-            Self::ThreadOffset => "carried in code: the offset in the old build's block",
-            Self::ThreadSlot => "carried in code: the slots of the old build, or new ones",
-            Self::Short => "refused, unless the symbol is a plain number",
-            Self::ShortDistance => "refused, unless the branch stays in its function",
-            Self::Loader => "refused: only the loader uses it",
-        }
-    }
 }
 
 const fn of(number: u32, name: &'static str, len: u8, stored: Stored) -> RelocationType {
@@ -160,15 +139,18 @@ mod tests {
         }
         assert_eq!(name(52), "relocation type 52");
     }
+
     #[test]
-    fn the_page_has_this_table() {
-        let page = include_str!("../../../../../docs/reference/relocations.md");
-        let row = |known: &RelocationType| {
-            let RelocationType { number, name, len, stored } = known;
-            format!("| {number} | `{name}` | {len} | {} |", stored.treatment())
-        };
-        let is_row = |line: &&str| line.starts_with("| ") && line.contains("R_X86_64_");
-        let rows: Vec<&str> = page.lines().filter(is_row).collect();
-        assert_eq!(rows, TYPES.iter().map(row).collect::<Vec<_>>());
+    fn the_manual_names_the_refused_types() {
+        let page = include_str!("../../../../../docs/reference/refusals.md");
+        let section = page.split("\n## ").find(|section| section.starts_with("Relocations")).unwrap();
+        for known in TYPES {
+            let is_named = section.contains(&format!("`{}`", known.name.trim_start_matches("R_X86_64_")));
+            let is_refused = matches!(
+                known.stored,
+                Stored::Short | Stored::ShortDistance | Stored::Loader | Stored::TableDistance
+            );
+            assert_eq!(is_named, is_refused, "{}", known.name);
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Measures that shorten the pause of the target.
 //!
-//! `docs/internals/stopping-a-process.md` explains each of them and how much it saves.
+//! The crate's README explains them.
 //!
 //! - [`cpu_hold`] switches a patch without waking blocked threads.
 //! - [`off_cpu`] tracks the positions of those threads for the CPU hold.

@@ -2,7 +2,7 @@
 //!
 //! A new process gets a full slice, and a target thread that wakes on its CPU must wait for it.
 //! Initializing libc and Rust takes longer than the pause of patching
-//! (docs/decisions/link-suture-statically.md). The linker must be told to use [`suture_start`] as
+//! (crates/system/suture-process/README.md). The linker must be told to use [`suture_start`] as
 //! the entry point.
 
 use std::sync::atomic::{AtomicU64, Ordering};
