@@ -16,7 +16,7 @@
 //! The formats are public standards, so independent tools can check the log. The tree follows RFC
 //! 6962, and proof verification RFC 9162. The files follow C2SP signed-note, tlog-checkpoint,
 //! tlog-cosignature, tlog-policy, tlog-proof and tlog-tiles. Only the entries and the export are
-//! Suture's own (`docs/reference/formats/audit-log.md`).
+//! Suture's own (`FORMAT.md` of this crate).
 //!
 //! The crate is pure: callers supply the time, bytes, keys and a [`Signer`]. `suture-audit-store`
 //! handles the files.

@@ -14,7 +14,7 @@
 //!
 //! The reader recomputes every header and the manifest, and refuses a file that differs in a single
 //! byte. So no data can hide in padding, links, owners, dates or duplicate members. Two bundles
-//! have the same contents if and only if they have the same id. `docs/reference/formats/bundle.md`
+//! have the same contents if and only if they have the same id. The crate's `FORMAT.md`
 //! describes each field.
 //!
 //! A bundle's claims about its deltas are not trusted: [`Contents`] parses the deltas, and

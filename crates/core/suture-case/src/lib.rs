@@ -12,7 +12,7 @@
 //! vectors and answers, not scores and deadlines. Policies decide which *route* a fix takes (see
 //! `suture-authorization`).
 //!
-//! The formats are described in `docs/reference/formats/case.md`.
+//! The formats are described in `docs/guides/classify-a-case.md` and the crate's `FORMAT.md`.
 #![forbid(unsafe_code)]
 
 pub mod classify;

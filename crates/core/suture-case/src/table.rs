@@ -18,7 +18,7 @@ use crate::values::{Line, Prose};
 pub const TABLE_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of rows.
 pub const ROWS_MAX: usize = 4096;
-const HELP: &str = "`suture help case-format` lists the parts of a decision table";
+const HELP: &str = "`suture-case/FORMAT.md` lists the parts of a decision table";
 
 /// A decision table.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,7 +14,7 @@
 //! suffice.
 //!
 //! Specifications: DSSE 1.0.2, in-toto Statement v1, SLSA provenance v1 and verification summary
-//! v1, in-toto test-result v0.1, RFC 8032. Formats: `docs/reference/formats/statements.md`,
+//! v1, in-toto test-result v0.1, RFC 8032. Formats: the crate's `FORMAT.md`,
 //! `docs/reference/formats/trust-root.md`.
 #![forbid(unsafe_code)]
 

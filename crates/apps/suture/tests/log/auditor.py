@@ -1,5 +1,5 @@
 """Audits a log with nothing of Suture: RFC 6962 and RFC 9162, C2SP signed-note, tlog-checkpoint, tlog-cosignature,
-tlog-tiles, tlog-proof, tlog-witness, and docs/reference/formats/audit-log.md for entries and exports."""
+tlog-tiles, tlog-proof, tlog-witness, and crates/core/suture-audit-log/FORMAT.md for entries and exports."""
 
 import base64
 import hashlib

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A command never opens the log. It adds its subjects to an [`Act`] as soon as it knows them.
-//! docs/reference/formats/audit-log.md allows only digests, public names and fingerprints. Paths,
+//! `suture-audit-log/FORMAT.md` allows only digests, public names and fingerprints. Paths,
 //! titles and other free text are never logged.
 
 use std::collections::BTreeMap;
