@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 OR MIT
  *
  * Lets the nodes of a consensus group change a rule at one agreed point. Link
- * libsuture_activation_c.a. docs/reference/activation-library.md says what the host must guarantee.
+ * libsuture_activation_c.a. crates/core/suture-activation/README.md lists the duties of the host.
  *
  * - A function that fails returns -1 or NULL and changes nothing. `suture_activation_error` says why.
  * - A function with `out` and `capacity` returns the number of bytes that it wrote. It fails if they

@@ -11,7 +11,7 @@
 //! the same [`Rules`] for each height. A node whose code lacks one of them gets a [`Stop`].
 //!
 //! The crate has no dependencies and doesn't allocate. The host program does storage, sockets and
-//! signatures. `docs/reference/activation-library.md` lists what it must guarantee.
+//! signatures. The `README.md` of this crate lists what it must guarantee.
 //!
 //! # The decision function
 //!

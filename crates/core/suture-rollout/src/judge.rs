@@ -1,7 +1,7 @@
 //! Compares patched nodes (the canary) with unpatched ones (the control) over the same seconds.
 //!
 //! The judge counts bad requests: failed ones, or those slower than a histogram's bucket edge. It
-//! may be asked after every sample. `docs/internals/canary-judge.md` has the method and its figures.
+//! may be asked after every sample. The `README.md` of this crate has the method and its figures.
 
 mod evidence;
 mod tally;

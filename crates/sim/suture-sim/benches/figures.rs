@@ -1,4 +1,4 @@
-//! The figures and plots of `benches/README.md` and `docs/guides/fleet.md`.
+//! The figures and plots of `benches/README.md` and the `README.md` of this crate.
 //!
 //! Arguments choose parts: `speed`, `exposure`. The plots go to `docs/images`.
 

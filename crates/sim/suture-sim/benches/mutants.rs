@@ -1,5 +1,5 @@
 //! Deletes one guard of the rollout at a time, and finds the first seed that notices. It writes the table
-//! into `docs/internals/simulation.md`, and fails if a mutant survives.
+//! into the `README.md` of this crate, and fails if a mutant survives.
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
@@ -8,7 +8,7 @@ use suture_rollout::Guard;
 use suture_sim::Scenario;
 
 const SEEDS: u64 = 50_000;
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/internals/simulation.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/README.md");
 const HEAD: &str = "| guard | seed | broken invariant |\n| --- | --- | --- |\n";
 
 fn main() -> ExitCode {

@@ -9,7 +9,7 @@
 //!
 //! Some seeds then live through a `day`: the real server and real agents, with several fixes. Others
 //! then carry out a full `update`.
-//! A scenario decides its run completely, so a seed is a test case. `docs/internals/simulation.md` says
+//! A scenario decides its run completely, so a seed is a test case. The crate's `README.md` says
 //! which parts are real.
 #![forbid(unsafe_code)]
 

@@ -56,7 +56,7 @@ fn explaining_does_not_change_the_run() {
 
 #[test]
 fn the_page_lists_each_invariant() {
-    let page = include_str!("../../../../docs/internals/simulation.md");
+    let page = include_str!("../README.md");
     for invariant in Invariant::ALL {
         let row = format!("| `{}` | {} |", invariant.name(), invariant.rule());
         assert!(page.contains(&row), "{row}");

@@ -4,7 +4,7 @@ use suture_drill::{BUILT_IN, FILE_BYTES_MAX, Scenario, Target};
 
 use crate::site::TARGET;
 
-const PAGE: &str = include_str!("../../../../../docs/reference/formats/drills.md");
+const PAGE: &str = include_str!("../../../../../docs/guides/drills.md");
 
 #[test]
 fn the_manual_has_usable_examples_and_names_all_that_built_in_scenarios_need() {
