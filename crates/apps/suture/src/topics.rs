@@ -33,31 +33,36 @@ macro_rules! topics {
 const TOPICS: &[Topic] = topics! {
     "threads" in "reference/refusals.md" # "Threads": "what to do if a thread keeps a process from being patched",
     "limits" in "reference/limits.md": "what Suture can't detect, and what a patch does to a process",
-    "relocations" in "reference/relocations.md": "what to do about `unsupported-relocation`",
+    "relocations" in "reference/refusals.md" # "Relocations": "what to do about `unsupported-relocation`",
     "formats" in "reference/formats/README.md": "all files that Suture reads and writes",
     "trust-root-format" in "reference/formats/trust-root.md": "root.toml: people, roles and keys",
     "policy-format" in "reference/formats/policy.md": "the rules that decide which patches may run, and their tests",
-    "server-settings" in "reference/formats/server.md": "server.toml: addresses, database and roles of a fleet",
+    "server-settings" in "guides/server.md" # "Settings": "server.toml: addresses, database and roles of a fleet",
     "traffic-settings" in "reference/formats/traffic-and-notifications.md": "server.toml: load balancers, webhooks and mail",
-    "agent-settings" in "reference/formats/agent.md": "agent.toml: which patches the agent keeps in place",
-    "scan-settings" in "reference/formats/scan.md": "scan.toml: stated versions and accepted findings",
+    "agent-settings" in "guides/agent.md" # "Settings": "agent.toml: which patches the agent keeps in place",
+    "scan-settings" in "guides/scan.md" # "Settings": "scan.toml: stated versions and accepted findings",
     "signal-settings" in "reference/formats/signals.md": "agent.toml: what an agent measures",
     "group-settings" in "reference/formats/groups.md": "agent.toml: the members of consensus groups",
     "plan-format" in "reference/formats/plan.md": "the plan of a rollout: stages, windows and gates",
-    "drill-format" in "reference/formats/drills.md": "the scenario of a drill, and the target file of a site",
+    "drill-format" in "guides/drills.md" # "Scenario and site files": "the scenario of a drill, and the target file of a site",
     "statement-format" in "reference/formats/statements.md": "signed statements, and what each needs",
-    "case-format" in "reference/formats/case.md": "case.toml: the record of a vulnerability",
+    "case-format" in "guides/classify-a-case.md" # "The case file": "case.toml: the record of a vulnerability",
     "advisory-format" in "reference/formats/advisory.md": "advisory.toml: the public text about it",
-    "channel-format" in "reference/formats/channel.md": "channel.toml, and the other files of a channel",
+    "channel-format" in "guides/channel.md" # "Settings": "channel.toml: the settings of a channel",
     "fetched-files" in "guides/channel.md" # "Fetched files expire": "what to do if fetched files have expired or a channel can't be reached",
     "audit-log" in "guides/audit-log.md": "what to do about unfinished or damaged records",
 };
 
 impl Topic {
+    /// Whether a link to its page with this anchor leads to it.
+    fn has(&self, anchor: &str) -> bool {
+        self.section.is_empty() || self.section.to_lowercase().replace(' ', "-") == anchor
+    }
+
     /// Its text for a terminal. A link to another topic names the command that prints it.
     pub(crate) fn text(&self, look: Look) -> String {
         let command = |link: &str| {
-            let file = link.split('#').next()?;
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
             let mut path: Vec<_> = self.path.split('/').collect();
             path.pop();
             for part in file.split('/') {
@@ -67,8 +72,7 @@ impl Topic {
                     path.push(part);
                 }
             }
-            let topic =
-                TOPICS.iter().find(|topic| topic.section.is_empty() && topic.path == path.join("/"))?;
+            let topic = TOPICS.iter().find(|topic| topic.path == path.join("/") && topic.has(anchor))?;
             Some(format!("`suture help {}`", topic.name))
         };
         markdown::rendered(markdown::section(self.page, self.section), look, &command)

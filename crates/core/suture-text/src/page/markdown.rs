@@ -6,16 +6,19 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use super::{INDENT, Look, Page, Tone, paint};
 
-/// The section with this heading, up to the next heading of any level. An empty `heading` means all.
+/// The section with this heading, and its subsections. An empty `heading` means all.
 pub fn section<'a>(markdown: &'a str, heading: &str) -> &'a str {
     if heading.is_empty() {
         return markdown;
     }
-    let is_heading = |(event, _): &(Event<'_>, _)| matches!(event, Event::Start(Tag::Heading { .. }));
-    let mut headings = Parser::new(markdown).into_offset_iter().filter(is_heading).map(|(_, range)| range);
-    let found = headings.find(|range| markdown[range.clone()].trim_start_matches('#').trim() == heading);
-    found
-        .map_or("", |found| &markdown[found.start..headings.next().map_or(markdown.len(), |next| next.start)])
+    let mut headings = Parser::new(markdown).into_offset_iter().filter_map(|(event, range)| match event {
+        Event::Start(Tag::Heading { level, .. }) => Some((level, range)),
+        _ => None,
+    });
+    let found = headings.find(|(_, range)| markdown[range.clone()].trim_start_matches('#').trim() == heading);
+    let Some((level, found)) = found else { return "" };
+    let next = headings.find(|(next_level, _)| *next_level <= level);
+    &markdown[found.start..next.map_or(markdown.len(), |(_, range)| range.start)]
 }
 
 /// Wraps prose, indents examples, and turns each row of a table into a paragraph. `remark` may give a
@@ -143,5 +146,6 @@ mod tests {
         let keys = section(PAGE, "Keys");
         assert!(keys.starts_with("## Keys") && keys.ends_with("| 1 |\n\n"), "{keys}");
         assert_eq!((section(PAGE, ""), section(PAGE, "Other")), (PAGE, ""));
+        assert_eq!(section(PAGE, "Title"), PAGE, "a section has its subsections");
     }
 }
