@@ -122,6 +122,14 @@ impl Site {
         Ok(())
     }
 
+    /// The pid of a daemon that still runs.
+    pub(crate) fn pid(&self, name: &str) -> Result<u32, Failure> {
+        let mut daemons = self.daemons.borrow_mut();
+        let daemon = daemons.iter_mut().find(|(daemon, _)| daemon == name).map(|(_, daemon)| daemon);
+        let pid = daemon.and_then(|daemon| daemon.runs().then(|| daemon.pid()));
+        Ok(pid.ok_or_else(|| format!("{name} doesn't run"))?)
+    }
+
     /// Kills a daemon, if it runs.
     pub(crate) fn stop(&self, name: &str) {
         self.daemons.borrow_mut().retain(|(own, _)| own != name);

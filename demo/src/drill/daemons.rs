@@ -28,6 +28,9 @@ use crate::scenario::say;
 use crate::site::{Site, WAIT_MAX};
 use beside_restart::Restartable;
 
+/// The scenario of the README's first command. It runs alone, and needs only the good patch.
+const FIRST_PATCH: &str = "first-patch";
+
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub(crate) enum Kind {
     /// A chain of four validators
@@ -101,6 +104,11 @@ trait Group: Store + Sized {
         None
     }
 
+    /// The scenario [`FIRST_PATCH`].
+    fn show_first_patch(&self, _: &Site, _: &Network<'_>) -> Result<(), Failure> {
+        Err(format!("only ZooKeeper has the scenario {FIRST_PATCH}").into())
+    }
+
     /// What its own clients have seen in all drills.
     fn summary(&self, _: &Network<'_>) -> Result<Option<String>, Failure> {
         Ok(None)
@@ -152,7 +160,8 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
     }
     let group = Arc::new(G::start(site, network)?);
     let mut target: toml::Table = include_str!("../../drill/daemons/target.toml").parse()?;
-    target.insert("bundles".into(), release::<G>(site, &old)?.into());
+    let is_first_patch = chosen == [FIRST_PATCH];
+    target.insert("bundles".into(), release::<G>(site, &old, !is_first_patch)?.into());
     fleet::start(site, network, |member| {
         let check = group.check(site, member).map(|check| format!("[[patch.check]]\n{check}\n"));
         let preset =
@@ -188,6 +197,9 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
             site.write(plan, &format!("{}\n{group}\n", site.read(plan)?))?;
         }
     }
+    if is_first_patch {
+        return group.show_first_patch(site, network);
+    }
     let writer = Writer::start(group.clone(), G::MEMBERS);
     let mut stage = Daemons { site, network, writer, history: group.history(network)?, group };
     for name in scenarios.names(chosen)? {
@@ -207,7 +219,7 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
 }
 
 /// Takes each patch from its builds to a rehearsed and approved bundle. Returns the files by role.
-fn release<G: Group>(site: &Site, old: &Path) -> Result<toml::Table, Failure> {
+fn release<G: Group>(site: &Site, old: &Path, with_bad: bool) -> Result<toml::Table, Failure> {
     bundles::trust(site, |_| true)?;
     let rules = G::RULES.map(|[files, _]| format!("[critical]\nfiles = ['{files}']\n")).unwrap_or_default();
     site.write("suture.toml", &format!("{rules}[critical.protocol]\nfiles = ['{}']\n", G::PROTOCOL))?;
@@ -216,8 +228,9 @@ fn release<G: Group>(site: &Site, old: &Path) -> Result<toml::Table, Failure> {
     G::prepare_rehearsal(site)?;
     let mut files = toml::Table::new();
     // The short form of a demo has only the good patch.
-    for (build, patch) in
-        G::PATCHES.iter().filter(|(build, _)| *build == "new" || old.with_extension(build).exists())
+    for (build, patch) in G::PATCHES
+        .iter()
+        .filter(|(build, _)| *build == "new" || with_bad && old.with_extension(build).exists())
     {
         let (role, new) = (patch.role, old.with_extension(build));
         site.run_with(

@@ -1,5 +1,7 @@
 //! Three members of a released `ZooKeeper`. Clients with lasting sessions write through each of them all the time.
 
+mod first_patch;
+
 use std::collections::VecDeque;
 use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -198,6 +200,10 @@ impl Group for Ensemble {
 
     fn restartable(&self) -> Option<&dyn Restartable> {
         Some(self)
+    }
+
+    fn show_first_patch(&self, site: &Site, network: &Network<'_>) -> Result<(), Failure> {
+        first_patch::show(self, site, network)
     }
 
     fn is_whole(&self, _: &Network<'_>) -> bool {
