@@ -18,8 +18,12 @@ const ENGINES: [&str; 10] = [
 /// The crates that may use them: those that read a payload, make one or carry one out, and the command line.
 const AT_THE_SEAM: [&str; 4] = ["suture-bundle", "suture-builder", "suture-host", "suture"];
 /// The ways to an engine through those crates.
-const NAMES: [&str; 6] =
-    ["engine::jvm", "engine::live", "Payload::Delta", ".delta()", "Relocation", "PatchImage"];
+const NAMES: [&str; 7] =
+    ["engine::jvm", "engine::live", "engine::native", "Payload::Delta", ".delta()", "Relocation", "PatchImage"];
+/// The beginnings of the paths of the JVM's engine, and of the code that all engines share.
+const BESIDE_NATIVE: [&str; 3] = ["engine/engines", "engine/jvm", "engine/live"];
+/// The ways to the native engine.
+const NATIVE: [&str; 4] = ["suture_elf", "suture_livepatch", "suture_process", "native::"];
 
 /// Whether a path is in a crate above the seam.
 fn is_above(path: &str) -> bool {
@@ -37,8 +41,11 @@ pub(crate) fn dependencies(manifest: &Source) -> Vec<String> {
 }
 
 pub(crate) fn names(file: &Source) -> Vec<String> {
+    let in_host = file.path.strip_prefix("crates/system/suture-host/src/").unwrap_or_default();
     if is_above(&file.path) && !file.is_test() {
         find(file, &NAMES, "only engines know machine code")
+    } else if BESIDE_NATIVE.iter().any(|start| in_host.starts_with(start)) {
+        find(file, &NATIVE, "only the native engine knows machine code")
     } else {
         Vec::new()
     }
@@ -67,5 +74,14 @@ mod tests {
         let text = "use suture_host::engine::live::row;\n";
         assert_eq!(names(&source("crates/apps/suture-node/src/worker.rs", text)).len(), 1);
         assert_eq!(names(&source("crates/apps/suture/src/main.rs", text)).len(), 0);
+    }
+
+    #[test]
+    fn shared_code_and_other_engines_may_not_use_the_native_one() {
+        let text = "use suture_process::TargetProcess;\n";
+        for (file, count) in [("live/row.rs", 1), ("jvm.rs", 1), ("native/switch.rs", 0)] {
+            let path = format!("crates/system/suture-host/src/engine/{file}");
+            assert_eq!(names(&source(&path, text)).len(), count, "{file}");
+        }
     }
 }

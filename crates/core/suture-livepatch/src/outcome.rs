@@ -188,16 +188,6 @@ pub enum Refusal {
     /// The process has loaded a JVM, or Go code that the patch is not for.
     #[error("{0}")]
     UnsupportedRuntime(String),
-    /// Another engine refuses, in its own words.
-    #[error("{why}")]
-    Engine {
-        /// The code, which is one of the others or `attach-disabled`.
-        code: &'static str,
-        /// The reason.
-        why: String,
-        /// Advice for the user.
-        help: &'static str,
-    },
     /// The process can't get what the patch needs.
     #[error("the process could not {call}: {error}")]
     NoResources {
@@ -379,7 +369,6 @@ impl Refusal {
             Self::NotApplied => "not-applied",
             Self::Journal { .. } => "journal",
             Self::Gone => "gone",
-            Self::Engine { code, .. } => code,
             Self::PatchImage(_) => "home",
         }
     }
@@ -452,7 +441,6 @@ impl Refusal {
             }
             Self::Unsupported(_) | Self::NoRoom { .. } => "restart the process with the fixed build",
             Self::UnsupportedRuntime(_) => Runtime::HELP,
-            Self::Engine { help, .. } => help,
             Self::LimitReached { .. } => "raise the limit named and try again",
             Self::MemoryPolicy { .. } => "change the rule named, or restart the process with the fixed build",
             Self::Unwritable { .. } => "start the program without that kind of memory, with the fixed build",

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use crate::audit::act::INTERRUPTED;
 use crate::engine::jvm;
-use crate::engine::live::explanation;
+use crate::engine::native::explanation;
 use crate::{Failure, files};
 
 /// The source tree of a build.

@@ -13,7 +13,7 @@ use suture_process::{Patchability, TargetProcess};
 
 use crate::comparison::unsupported_runtime;
 use crate::engine::jvm;
-use crate::engine::live::explanation;
+use crate::engine::native::explanation;
 use crate::{Failure, files};
 
 /// What stands in the way of a patch.
@@ -124,7 +124,7 @@ fn of_java(mut process: Option<Process>, path: &Path, content: &[u8]) -> Result<
     let (mut build_id, mut jars) = (None, Vec::new());
     if let Some(process) = &mut process {
         process.why =
-            jvm::obstacle(process.pid).flatten().map(|refusal| format!("{refusal}; {}", refusal.help()));
+            jvm::obstacle(process.pid).flatten().map(|refusal| format!("{refusal}; {}", refusal.help));
         process.patchable = Some(process.why.is_none());
         jars = jvm::modules(process.pid).into_iter().map(|jar| jar.path).collect();
     } else {

@@ -6,7 +6,7 @@ pub mod coverage;
 mod engines;
 pub mod jvm;
 pub mod live;
-mod native;
+pub mod native;
 pub mod update;
 
 use std::path::PathBuf;

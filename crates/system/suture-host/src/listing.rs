@@ -9,8 +9,8 @@ use suture_livepatch::outcome::Refusal;
 use suture_process::{Patchability, TargetProcess};
 
 use self::outdated::Outdated;
-use crate::engine::jvm;
-use crate::engine::live::applied::{Applied, applied};
+use crate::engine::live::applied::Applied;
+use crate::engine::{jvm, native};
 
 /// One process.
 #[derive(Serialize)]
@@ -66,18 +66,17 @@ pub fn process(target: &TargetProcess) -> Process {
     });
     let patchability = target.patchability();
     let is_foreign = matches!(patchability, Patchability::Blocked(Refusal::UnsupportedRuntime(_)));
-    let (patchable, why) = match jvm::obstacle(target.pid)
-        .map_or(patchability, |own| own.map_or(Patchability::Clear, Patchability::Blocked))
-    {
-        Patchability::Clear => (Some(true), None),
-        Patchability::Open(why) => (None, Some(why)),
-        Patchability::Blocked(refusal) => (Some(false), Some(refusal.to_string())),
+    let (patchable, why) = match (jvm::obstacle(target.pid), patchability) {
+        (Some(obstacle), _) => (Some(obstacle.is_none()), obstacle.map(|refusal| refusal.reason)),
+        (None, Patchability::Clear) => (Some(true), None),
+        (None, Patchability::Open(why)) => (None, Some(why)),
+        (None, Patchability::Blocked(refusal)) => (Some(false), Some(refusal.to_string())),
     };
     Process {
         pid: target.pid,
         name: suture_os::process::name(target.pid),
         builds: builds.chain(jars).collect(),
-        patches: applied(target),
+        patches: [native::applied(target), jvm::applied(target.pid)].concat(),
         patchable,
         why,
         lacks: if target.foreign_runtime().is_some() { Vec::new() } else { target.lacks() },

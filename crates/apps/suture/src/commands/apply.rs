@@ -5,10 +5,9 @@ use suture_delta::probes;
 use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::engine::live::entries::subject;
-use suture_host::engine::live::operate::OperationRequest;
+use suture_host::engine::live::operate::{Goal, OperationRequest};
 use suture_host::engine::live::patch_name::{Part, PatchName};
 use suture_host::trust::permission;
-use suture_livepatch::operation::Goal;
 
 use super::{operate, terms};
 use crate::args::ApplyArgs;

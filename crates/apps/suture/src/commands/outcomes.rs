@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use suture_host::Failure;
 use suture_host::engine::live::applied::OldCode;
-use suture_host::engine::live::explanation::Explanation;
 use suture_host::engine::live::operate::Operated;
 use suture_host::engine::live::patch_name::Part;
 use suture_host::engine::live::row::{Replaced, Row, Unexamined};
-use suture_livepatch::outcome::{End, FrameText, Outcome, Refusal};
+use suture_host::engine::live::outcome::{End, Frame, Outcome};
 use suture_text::page::{Column, Look, Page, Tone, grouped, listed};
 
 use crate::console::Console;
@@ -43,7 +42,7 @@ struct Line<'a> {
     attempts: u32,
     /// The stack of the busy thread, innermost frame first.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    stack: &'a [FrameText],
+    stack: &'a [Frame],
     /// Ids of the deltas that were taken out in the same stop (`--replace`).
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     replaced: Vec<&'a str>,
@@ -95,7 +94,7 @@ pub(super) fn answer(
     let why_not = format!("{many} could not be examined: {why}");
     if rows.is_empty() {
         let nobody_seen = nobody(parts, "process that you may examine");
-        return Ok(console.explain(&Failure::by_target(nobody_seen).why(&why_not).help(why.help())));
+        return Ok(console.explain(&Failure::by_target(nobody_seen).why(&why_not).help(&why.help)));
     }
     console.note(&why_not);
     Ok(Exit::of_rows(rows))
@@ -116,24 +115,21 @@ fn line(row: &Row) -> Line<'_> {
         _ => None,
     };
     let (reason, help) = match &row.outcome.end {
-        End::Refused(refusal) => {
-            let Explanation { reason, help } = row.explained(refusal);
-            (Some(reason), Some(help))
-        }
-        End::Failed(why) => (Some(why.to_string()), None),
+        End::Refused(refusal) => (Some(refusal.reason.clone()), Some(refusal.help.clone())),
+        End::Failed(why) => (Some(why.clone()), None),
         End::Done | End::Already => (None, None),
     };
     Line {
         pid: row.pid,
         name: &row.name,
         outcome: word(&row.outcome.end).0,
-        code: refusal.map(Refusal::code),
+        code: refusal.map(|refusal| refusal.code),
         reason,
         help,
         pause_us: row.outcome.pause_us,
         hooks_ms: row.outcome.hooks_ms,
         attempts: row.outcome.attempts,
-        stack: refusal.map_or(&[], Refusal::stack),
+        stack: refusal.map_or(&[], |refusal| &refusal.stack),
         replaced: row.replaced.iter().map(|patch| patch.id.as_str()).collect(),
         dropped: &row.replaced,
         old_code: &row.old_code,
@@ -207,13 +203,12 @@ fn reason(row: &Row, page: &mut Page) {
         End::Done | End::Already => {}
         End::Failed(why) => {
             page.heading(&format!("{} failed", row.pid));
-            page.prose(INDENT, "", Tone::Plain, &why.to_string());
+            page.prose(INDENT, "", Tone::Plain, why);
         }
         End::Refused(refusal) => {
-            page.heading(&format!("{} refused: {}", row.pid, refusal.code()));
-            let Explanation { reason, help } = row.explained(refusal);
-            page.prose(INDENT, "", Tone::Plain, &reason);
-            for (index, frame) in refusal.stack().iter().enumerate() {
+            page.heading(&format!("{} refused: {}", row.pid, refusal.code));
+            page.prose(INDENT, "", Tone::Plain, &refusal.reason);
+            for (index, frame) in refusal.stack.iter().enumerate() {
                 page.prose(
                     INDENT,
                     &format!("#{index:<2}"),
@@ -221,7 +216,7 @@ fn reason(row: &Row, page: &mut Page) {
                     &format!("{:#x} {}", frame.pc, frame.place),
                 );
             }
-            page.prose(INDENT, "help:", Tone::Good, &help);
+            page.prose(INDENT, "help:", Tone::Good, &refusal.help);
         }
     }
 }
@@ -245,6 +240,9 @@ fn pause(outcome: &Outcome) -> String {
 
 #[cfg(test)]
 mod tests {
+    use suture_host::engine::native::explanation::explain;
+    use suture_livepatch::outcome::{Fault, FrameText, Refusal};
+
     use super::*;
 
     fn rows() -> Vec<Row> {
@@ -255,7 +253,6 @@ mod tests {
             replaced: Vec::new(),
             old_code: Vec::new(),
             outcome: Outcome { end, pause_us, hooks_ms: None, attempts },
-            explanation: None,
         };
         let busy = Refusal::Busy {
             thread: 4713,
@@ -270,8 +267,8 @@ mod tests {
         vec![
             row(4711, End::Done, 1_312, 1),
             row(17, End::Already, 0, 0),
-            row(4712, End::Refused(busy), 410, 23),
-            row(4714, End::Failed(suture_livepatch::outcome::Fault::Overwritten), 0, 0),
+            row(4712, End::Refused(explain(4712, &busy)), 410, 23),
+            row(4714, End::Failed(Fault::Overwritten.to_string()), 0, 0),
         ]
     }
 
@@ -284,7 +281,7 @@ mod tests {
     fn scripts_see_the_documented_keys() {
         let rows = rows();
         let mut unexamined = Unexamined::default();
-        unexamined.extend([Refusal::Gone, Refusal::NotApplied]);
+        unexamined.extend([Refusal::Gone, Refusal::NotApplied].map(|why| explain(4715, &why)));
         let document = document(&rows, &unexamined);
         insta::assert_snapshot!(serde_json::to_string_pretty(&document).unwrap());
     }

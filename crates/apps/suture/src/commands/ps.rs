@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use suture_host::engine::live::applied::PatchState;
-use suture_host::engine::live::explanation::explain;
+use suture_host::engine::native::explanation::explain;
 use suture_host::listing::{Process, fixes, outdated, process, unreadable};
 use suture_host::{Failure, processes};
 use suture_process::TargetProcess;

@@ -4,7 +4,7 @@ use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::engine::live::entries::named;
 use suture_host::engine::live::patch_name::PatchName;
-use suture_livepatch::operation::Goal;
+use suture_host::engine::live::operate::Goal;
 
 use super::operate;
 use crate::args::RevertArgs;

@@ -9,8 +9,7 @@ use suture_host::engine::live::entries::named;
 use suture_host::engine::live::patch_name::PatchName;
 use suture_host::trust::permission;
 use suture_host::trust::trust_dir;
-use suture_livepatch::operation::Goal;
-use suture_livepatch::switch::Direction;
+use suture_host::engine::live::operate::Goal;
 
 use super::{operate, terms};
 use crate::args::{Switch, ToggleArgs};
@@ -22,16 +21,13 @@ pub(super) fn run(args: &ToggleArgs, act: &Act, console: &Console) -> Result<Exi
     if let Some(subject) = named(&patch) {
         act.on(subject);
     }
-    act.flag("on", args.switch == Switch::On);
-    let direction = match args.switch {
-        Switch::On => {
-            require(args, &patch, console)?;
-            Direction::On
-        }
-        // A rollback needs no authorization.
-        Switch::Off => Direction::Off,
-    };
-    operate::run(Goal::Toggle(direction), &patch, &args.target, &args.stop, act, console)
+    let on = args.switch == Switch::On;
+    act.flag("on", on);
+    // A rollback needs no authorization.
+    if on {
+        require(args, &patch, console)?;
+    }
+    operate::run(Goal::Toggle { on }, &patch, &args.target, &args.stop, act, console)
 }
 
 /// Authorizes enabling the patch, because that makes its code run.

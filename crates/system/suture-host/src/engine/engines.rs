@@ -7,14 +7,12 @@ use std::time::Duration;
 use suture_audit_log::Outcome as Logged;
 use suture_authorization::Patch;
 use suture_fleet_api::node::MemoryAudit;
-use suture_livepatch::operation::Goal as LiveGoal;
-use suture_livepatch::outcome::{End, Refusal as LiveRefusal};
-use suture_livepatch::switch::Direction;
 use suture_patch::{Goal, Heeded, Outcome, PatchState, Refusal, Told};
-use suture_process::TargetProcess;
 
-use super::live::operate::{self, OperationRequest, StopOptions, Targets};
+use super::live::operate::{self, Goal as LiveGoal, OperationRequest, StopOptions, Targets};
+use super::live::outcome::{End, Refusal as LiveRefusal};
 use super::live::patch_name::PatchName;
+use super::live::process::Process;
 use super::live::row::Row;
 use super::live::{Engine, applied, audit, entries};
 use super::{Authorize, Authorized, Examined, Operation, OtherBuild};
@@ -31,7 +29,7 @@ pub struct Engines(pub(super) &'static [&'static dyn Engine]);
 impl Engines {
     /// Finds the builds and the patches of a process, without stopping it.
     pub fn examine(&self, pid: i32) -> Result<Examined, Refusal> {
-        self.examined(&target(pid)?)
+        examined(&target(pid)?)
     }
 
     /// Makes the next operation of this process quicker, for as long as the result lives.
@@ -47,13 +45,13 @@ impl Engines {
     ) -> Result<Vec<Outcome>, Failure> {
         let (name, goal, replace) = match operation.goal {
             Goal::Apply { dark, replace } => ("process.apply", LiveGoal::Apply { dark }, replace),
-            Goal::Off => ("process.toggle", LiveGoal::Toggle(Direction::Off), false),
+            Goal::Off => ("process.toggle", LiveGoal::Toggle { on: false }, false),
             Goal::Revert => ("process.revert", LiveGoal::Revert, false),
         };
         let is_young = |pid: &i32| suture_os::process::age(*pid).is_some_and(|age| age < JUST_STARTED);
         let are_young = operation.pids.iter().all(is_young);
         if are_young {
-            suture_process::use_realtime_priority();
+            self.0.iter().for_each(|engine| engine.raise_priority());
         }
         let is_rollback = !matches!(operation.goal, Goal::Apply { .. });
         let act = Act::begin(name, is_rollback, &|text| tracing::warn!("{text}"))?;
@@ -86,7 +84,7 @@ impl Engines {
     /// Tells the payloads with these ids in a process about their point of activation.
     pub fn tell(&self, pid: i32, ids: &[String], told: Told) -> Result<Heeded, Refusal> {
         let target = target(pid)?;
-        let heeded = self.0.iter().find_map(|engine| engine.tell(&target, ids, told));
+        let heeded = target.views.iter().find_map(|view| view.tell(ids, told));
         heeded.unwrap_or(Ok(Heeded { is_on: false, passed: 0 })).map_err(|why| refusal(&why))
     }
 
@@ -105,11 +103,12 @@ impl Engines {
         is_thorough: bool,
     ) -> Result<(Examined, Vec<OtherBuild>), Refusal> {
         let target = target(pid)?;
-        let others = self.0.iter().flat_map(|engine| engine.other_builds(bundles, &target, is_thorough));
-        Ok((self.examined(&target)?, others.collect()))
+        let others = target.views.iter().flat_map(|view| view.other_builds(bundles, is_thorough));
+        Ok((examined(&target)?, others.collect()))
     }
+}
 
-    fn examined(&self, target: &TargetProcess) -> Result<Examined, Refusal> {
+fn examined(target: &Process) -> Result<Examined, Refusal> {
         let state = |patch: &applied::Applied| match patch.state {
             _ if patch.unfinished => PatchState::Partly,
             applied::PatchState::On => PatchState::On,
@@ -117,27 +116,26 @@ impl Engines {
             applied::PatchState::Partly => PatchState::Partly,
         };
         let mut applied = Vec::new();
-        for engine in self.0 {
-            applied.extend(engine.patches(target).map_err(|why| refusal(&why))?);
+        for view in &target.views {
+            applied.extend(view.patches().map_err(|why| refusal(&why))?);
         }
         Ok(Examined {
             pid: target.pid,
-            modules: self.0.iter().flat_map(|engine| engine.modules(target)).collect(),
+            modules: target.modules().collect(),
             patches: applied.iter().map(|patch| (patch.id.clone(), state(patch))).collect(),
             old_code: applied
                 .iter()
                 .filter_map(|patch| Some((patch.id.clone(), patch.obstacle()?)))
                 .collect(),
         })
-    }
 }
 
-fn target(pid: i32) -> Result<TargetProcess, Refusal> {
-    TargetProcess::examine(pid).map_err(|why| refusal(&why))
+fn target(pid: i32) -> Result<Process, Refusal> {
+    Process::examine(pid).map_err(|why| refusal(&why))
 }
 
 fn refusal(why: &LiveRefusal) -> Refusal {
-    Refusal { code: why.code().to_owned(), why: why.to_string(), help: None }
+    Refusal { code: why.code.to_owned(), why: why.reason.clone(), help: None }
 }
 
 /// The worst end of all processes.
@@ -154,15 +152,8 @@ fn logged(rows: &[Row]) -> Logged {
 fn outcome(row: &Row) -> Outcome {
     let refusal = match &row.outcome.end {
         End::Done | End::Already => None,
-        End::Failed(why) => Some(Refusal { code: "unexpected".to_owned(), why: why.to_string(), help: None }),
-        End::Refused(refusal) => {
-            let explained = row.explained(refusal);
-            Some(Refusal {
-                code: refusal.code().to_owned(),
-                why: explained.reason,
-                help: Some(explained.help),
-            })
-        }
+        End::Failed(why) => Some(Refusal { code: "unexpected".to_owned(), why: why.clone(), help: None }),
+        End::Refused(why) => Some(Refusal { help: Some(why.help.clone()), ..refusal(why) }),
     };
     let pause_us = row.outcome.pause_us + 1000 * u64::from(row.outcome.hooks_ms.unwrap_or(0));
     Outcome { pid: row.pid, refusal, pause_us }

@@ -10,17 +10,15 @@ use suture_delta::Delta;
 use suture_fleet_api::exposure::{Finding, Protection};
 pub use suture_jvm::AGENT;
 use suture_jvm::{Done, Jvm, Order, Wanted};
-use suture_livepatch::operation::Goal;
-use suture_livepatch::outcome::{End, Outcome, Refusal};
-use suture_livepatch::switch::Direction;
-use suture_process::TargetProcess;
 
-use super::live::Engine;
 use super::live::applied::{Applied, lasting_old_code};
 use super::live::audit::{Auditor, Known};
-use super::live::operate::{OperationRequest, StopOptions};
+use super::live::operate::{Goal, OperationRequest, StopOptions};
+use super::live::outcome::{End, Outcome, Refusal};
 use super::live::patch_name::Part;
+use super::live::process::Process;
 use super::live::row::{Replaced, Row};
+use super::live::{Engine, View};
 use super::{Module, OtherBuild};
 
 pub(super) struct Classes;
@@ -30,25 +28,8 @@ impl Engine for Classes {
         delta.meta.kind.is_jar()
     }
 
-    fn modules(&self, target: &TargetProcess) -> Vec<Module> {
-        jvm_of(target).map(|jvm| jars(&jvm)).unwrap_or_default()
-    }
-
-    fn patches(&self, target: &TargetProcess) -> Result<Vec<Applied>, Refusal> {
-        jvm_of(target).map_or(Ok(Vec::new()), |jvm| record::applied(&jvm).map_err(refusal))
-    }
-
-    fn unreadable(&self, target: &TargetProcess) -> Option<Refusal> {
-        jvm_of(target)?.patch_ids().err().map(refusal)
-    }
-
-    fn concerns(&self, part: &Part<'_>, target: &TargetProcess) -> bool {
-        jvm_of(target).is_some_and(|jvm| concerns(part, &jvm))
-    }
-
-    fn has_left(&self, _: Goal, _: &Part<'_>, _: &TargetProcess) -> bool {
-        // A JVM patches the classes that it loads later by itself.
-        false
+    fn examine(&self, process: &Process) -> Result<Option<Box<dyn View>>, Refusal> {
+        Ok(jvm_of(process).map(|jvm| Box::new(jvm) as _))
     }
 
     fn operate(
@@ -62,16 +43,47 @@ impl Engine for Classes {
     }
 
     fn auditor<'k>(&self, known: &'k Known) -> Auditor<'k> {
-        Box::new(|target, found| drift::compare(target.pid, &known.deltas, found))
-    }
-
-    fn other_builds(&self, bundles: &[Patch], target: &TargetProcess, _: bool) -> Vec<OtherBuild> {
-        jvm_of(target).map(|jvm| other_builds(bundles, &jvm)).unwrap_or_default()
+        Box::new(|pid, found| {
+            drift::compare(pid, &known.deltas, found);
+            Ok(())
+        })
     }
 }
 
-fn jvm_of(target: &TargetProcess) -> Option<Jvm> {
-    target.modules.iter().any(|module| module.name.starts_with("libjvm.so")).then(|| Jvm::of(target.pid))?
+impl View for Jvm {
+    fn modules(&self) -> Vec<Module> {
+        jars(self)
+    }
+
+    fn patches(&self) -> Result<Vec<Applied>, Refusal> {
+        record::applied(self).map_err(refusal)
+    }
+
+    fn unreadable(&self) -> Option<Refusal> {
+        self.patch_ids().err().map(refusal)
+    }
+
+    fn concerns(&self, part: &Part<'_>) -> bool {
+        concerns(part, self)
+    }
+
+    fn has_left(&self, _: Goal, _: &Part<'_>) -> bool {
+        // A JVM patches the classes that it loads later by itself.
+        false
+    }
+
+    fn other_builds(&self, bundles: &[Patch], _: bool) -> Vec<OtherBuild> {
+        other_builds(bundles, self)
+    }
+}
+
+fn jvm_of(process: &Process) -> Option<Jvm> {
+    process.modules().any(|module| module.path.contains("/libjvm.so")).then(|| Jvm::of(process.pid))?
+}
+
+/// The patches of a process's jars, as far as they can be read.
+pub(crate) fn applied(pid: i32) -> Vec<Applied> {
+    Jvm::of(pid).and_then(|jvm| record::applied(&jvm).ok()).unwrap_or_default()
 }
 
 /// The jars of a process. Only a JVM has any.
@@ -96,7 +108,7 @@ pub fn obstacle(pid: i32) -> Option<Option<Refusal>> {
 }
 
 fn refusal(suture_jvm::Refusal { code, why, help }: suture_jvm::Refusal) -> Refusal {
-    if code == Refusal::Gone.code() { Refusal::Gone } else { Refusal::Engine { code, why, help } }
+    Refusal::new(code, why, help)
 }
 
 fn wanted<'p>(part: &Part<'p>) -> Option<Wanted<'p>> {
@@ -134,7 +146,7 @@ fn operate(
     let first = chosen.first()?.id;
     let goal = match goal {
         Goal::Apply { dark } => suture_jvm::Goal::Apply { dark },
-        Goal::Toggle(direction) => suture_jvm::Goal::Toggle(direction == Direction::On),
+        Goal::Toggle { on } => suture_jvm::Goal::Toggle(on),
         Goal::Revert => suture_jvm::Goal::Revert,
     };
     let user = nix::unistd::geteuid();
@@ -142,12 +154,12 @@ fn operate(
         &nix::unistd::User::from_uid(user).ok().flatten().map_or_else(|| user.to_string(), |user| user.name);
     let done = match jvm {
         Some(jvm) => jvm.operate(&Order { goal, wanted: &chosen, replace, by, timeout }).map_err(refusal),
-        None => Err(TargetProcess::examine(pid).err().unwrap_or(Refusal::Engine {
-            code: "wrong-build",
-            why: "the delta is for a jar, and the process is no JVM".to_owned(),
-            help: "choose a process that runs that jar",
+        None => Err(Process::examine(pid).err().unwrap_or_else(|| {
+            let why = "the delta is for a jar, and the process is no JVM";
+            Refusal::new("wrong-build", why, "choose a process that runs that jar")
         })),
     };
+    let patches = || jvm_of(&Process::examine(pid)?).as_ref().map_or(Ok(Vec::new()), View::patches);
     let row = |patch: &str, end, micros: Option<u64>| Row {
         pid,
         name: suture_os::process::name(pid),
@@ -156,7 +168,7 @@ fn operate(
         old_code: if matches!(end, End::Refused(_)) {
             Vec::new()
         } else {
-            lasting_old_code(&Classes, pid, patch)
+            lasting_old_code(&patches, patch)
         },
         outcome: Outcome {
             end,
@@ -164,7 +176,6 @@ fn operate(
             hooks_ms: None,
             attempts: micros.is_some().into(),
         },
-        explanation: None,
     };
     let Done { ids, micros, replaced } = match done {
         Ok(done) => done,

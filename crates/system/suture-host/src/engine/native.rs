@@ -2,6 +2,7 @@
 
 pub(super) mod config;
 mod drift;
+pub mod explanation;
 mod images;
 mod switch;
 
@@ -9,17 +10,20 @@ use std::any::Any;
 
 use suture_authorization::Patch;
 use suture_delta::Delta;
-use suture_livepatch::operation::Goal;
-use suture_livepatch::outcome::Refusal;
+use suture_livepatch::outcome::Refusal as NativeRefusal;
 use suture_patch::{Heeded, Told};
 use suture_process::{Readiness, TargetProcess};
 
-use super::live::Engine;
+use self::explanation::explain;
+pub(crate) use self::images::applied;
 use super::live::applied::Applied;
 use super::live::audit::{Auditor, Known};
-use super::live::operate::{OperationRequest, StopOptions};
+use super::live::operate::{Goal, OperationRequest, StopOptions};
+use super::live::outcome::Refusal;
 use super::live::patch_name::Part;
+use super::live::process::Process;
 use super::live::row::Row;
+use super::live::{Engine, View};
 use super::{Module, OtherBuild};
 
 pub(super) struct Native;
@@ -29,29 +33,8 @@ impl Engine for Native {
         !delta.meta.kind.is_jar()
     }
 
-    fn modules(&self, target: &TargetProcess) -> Vec<Module> {
-        let modules = target.modules.iter().map(|module| Module {
-            path: module.path.clone(),
-            build: module.build_id.clone(),
-            is_program: module.is_executable && !module.is_interpreter,
-        });
-        modules.collect()
-    }
-
-    fn patches(&self, target: &TargetProcess) -> Result<Vec<Applied>, Refusal> {
-        Ok(images::applied(target))
-    }
-
-    fn unreadable(&self, target: &TargetProcess) -> Option<Refusal> {
-        target.unreadable.first().cloned().map(Refusal::PatchImage)
-    }
-
-    fn concerns(&self, part: &Part<'_>, target: &TargetProcess) -> bool {
-        switch::concerns(part, target)
-    }
-
-    fn has_left(&self, goal: Goal, part: &Part<'_>, target: &TargetProcess) -> bool {
-        switch::concerns(part, target) && !switch::has_reached_goal(goal, part, target)
+    fn examine(&self, process: &Process) -> Result<Option<Box<dyn View>>, Refusal> {
+        Ok(Some(Box::new(examine(process.pid)?)))
     }
 
     fn operate(
@@ -68,19 +51,6 @@ impl Engine for Native {
         drift::auditor(known)
     }
 
-    fn other_builds(&self, bundles: &[Patch], target: &TargetProcess, is_thorough: bool) -> Vec<OtherBuild> {
-        drift::other_builds(bundles, target, is_thorough)
-    }
-
-    fn tell(&self, target: &TargetProcess, ids: &[String], told: Told) -> Option<Result<Heeded, Refusal>> {
-        let images = || target.applied().filter(|image| ids.contains(&image.record.id));
-        let passed =
-            images().try_fold(0, |passed, image| target.tell(image, told).map(|own| own.max(passed)));
-        let is_on =
-            images().any(|image| !image.record.points.is_empty()) && images().all(|image| image.head.switch);
-        Some(passed.map(|passed| Heeded { is_on, passed }).map_err(|_| Refusal::Gone))
-    }
-
     fn warm_up(&self) -> Box<dyn Any> {
         // If the kernel denies the events, the operation only takes longer.
         let readiness = Readiness::begin().ok();
@@ -88,4 +58,56 @@ impl Engine for Native {
         let _ = TargetProcess::examine(std::os::unix::process::parent_id().cast_signed());
         Box::new(readiness)
     }
+
+    fn raise_priority(&self) {
+        suture_process::use_realtime_priority();
+    }
+
+    fn interrupt(&self) {
+        suture_process::interrupt();
+    }
+}
+
+impl View for TargetProcess {
+    fn modules(&self) -> Vec<Module> {
+        let modules = self.modules.iter().map(|module| Module {
+            path: module.path.clone(),
+            build: module.build_id.clone(),
+            is_program: module.is_executable && !module.is_interpreter,
+        });
+        modules.collect()
+    }
+
+    fn patches(&self) -> Result<Vec<Applied>, Refusal> {
+        Ok(applied(self))
+    }
+
+    fn unreadable(&self) -> Option<Refusal> {
+        self.unreadable.first().map(|error| explain(self.pid, &NativeRefusal::PatchImage(error.clone())))
+    }
+
+    fn concerns(&self, part: &Part<'_>) -> bool {
+        switch::concerns(part, self)
+    }
+
+    fn has_left(&self, goal: Goal, part: &Part<'_>) -> bool {
+        switch::concerns(part, self) && !switch::has_reached_goal(goal, part, self)
+    }
+
+    fn other_builds(&self, bundles: &[Patch], is_thorough: bool) -> Vec<OtherBuild> {
+        drift::other_builds(bundles, self, is_thorough)
+    }
+
+    fn tell(&self, ids: &[String], told: Told) -> Option<Result<Heeded, Refusal>> {
+        let images = || self.applied().filter(|image| ids.contains(&image.record.id));
+        let passed = images()
+            .try_fold(0, |most, image| Self::tell(self, image, told).map(|passed| passed.max(most)));
+        let is_on =
+            images().any(|image| !image.record.points.is_empty()) && images().all(|image| image.head.switch);
+        Some(passed.map(|passed| Heeded { is_on, passed }).map_err(|_| explain(self.pid, &NativeRefusal::Gone)))
+    }
+}
+
+fn examine(pid: i32) -> Result<TargetProcess, Refusal> {
+    TargetProcess::examine(pid).map_err(|why| explain(pid, &why))
 }

@@ -4,12 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use serde::Serialize;
-use suture_livepatch::outcome::Refusal;
-use suture_process::TargetProcess;
 use suture_text::page::counted;
 
-use super::Engine;
-use crate::engine::engine;
+use super::outcome::Refusal;
 
 /// Which code runs where a patch is applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -169,13 +166,13 @@ impl Applied {
 }
 
 /// The old code of a patch that has just gone on, after calls that were under way have had time to return.
-pub(in crate::engine) fn lasting_old_code(engine: &dyn Engine, pid: i32, id_start: &str) -> Vec<OldCode> {
+pub(in crate::engine) fn lasting_old_code(patches: &dyn Fn() -> Result<Vec<Applied>, Refusal>, id_start: &str) -> Vec<OldCode> {
     const LOOKS_MS: [u64; 4] = [10, 40, 150, 300];
-    let look = || match TargetProcess::examine(pid).and_then(|target| engine.patches(&target)) {
+    let look = || match patches() {
         Ok(all) => {
             all.into_iter().filter(|own| own.id.starts_with(id_start)).flat_map(|own| own.old_code).collect()
         }
-        Err(Refusal::Gone) => Vec::new(),
+        Err(why) if why.is_gone() => Vec::new(),
         Err(_) => vec![UNKNOWN],
     };
     let mut found: Vec<OldCode> = look();
@@ -186,14 +183,4 @@ pub(in crate::engine) fn lasting_old_code(engine: &dyn Engine, pid: i32, id_star
         }
     }
     found
-}
-
-/// The patches of a process that can be read.
-pub fn applied(target: &TargetProcess) -> Vec<Applied> {
-    engine().0.iter().flat_map(|engine| engine.patches(target).unwrap_or_default()).collect()
-}
-
-/// Why a process may have more patches than [`applied`] lists.
-pub(super) fn unreadable(target: &TargetProcess) -> Option<Refusal> {
-    engine().0.iter().find_map(|engine| engine.unreadable(target))
 }

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use suture_delta::Delta;
 use suture_fleet_api::node::MemoryAudit;
-use suture_livepatch::outcome::Refusal;
-use suture_process::TargetProcess;
 
 use super::Engine;
 use super::findings::Findings;
+use super::outcome::Refusal;
 use crate::Failure;
 use crate::trust::permission;
 
@@ -20,8 +19,8 @@ const SECOND_LOOK_AFTER: Duration = Duration::from_millis(250);
 /// Deltas by their ids.
 pub(in crate::engine) type Deltas = BTreeMap<String, Delta>;
 
-/// Compares one process.
-pub(in crate::engine) type Auditor<'k> = Box<dyn FnMut(&TargetProcess, &mut Findings) + 'k>;
+/// Compares the process with an id.
+pub(in crate::engine) type Auditor<'k> = Box<dyn FnMut(i32, &mut Findings) -> Result<(), Refusal> + 'k>;
 
 /// What one engine compares the processes with.
 pub(in crate::engine) struct Known {
@@ -63,9 +62,9 @@ pub(in crate::engine) fn audit(
     let known: Vec<_> = engines.iter().map(|own| Known::take(*own, &mut deltas, &mut withdrawn)).collect();
     let mut auditors: Vec<_> = engines.iter().zip(&known).map(|(own, known)| own.auditor(known)).collect();
     let mut look = |pid| {
-        let (target, mut found) = (TargetProcess::examine(pid)?, Findings::default());
+        let mut found = Findings::default();
         for compare in &mut auditors {
-            compare(&target, &mut found);
+            compare(pid, &mut found)?;
         }
         Ok(found)
     };

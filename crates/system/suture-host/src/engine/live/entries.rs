@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use suture_audit_log::{Draft, Outcome, Subject, Value};
 use suture_authorization::Patch;
-use suture_livepatch::operation::Goal;
-use suture_livepatch::outcome::End;
-use suture_livepatch::switch::Direction;
 
+use super::operate::Goal;
+use super::outcome::End;
 use super::patch_name::{Part, PatchName};
 use super::row::Row;
 use crate::audit::record::actor;
@@ -34,13 +33,13 @@ pub(super) fn concerned(parts: &[Part<'_>], pids: &[i32]) -> Vec<Subject> {
 fn act(goal: Goal, patch: &PatchName, row: &Row) -> Draft {
     let (name, flag) = match goal {
         Goal::Apply { dark } => ("process.apply", Some(("dark", dark))),
-        Goal::Toggle(direction) => ("process.toggle", Some(("on", direction == Direction::On))),
+        Goal::Toggle { on } => ("process.toggle", Some(("on", on))),
         Goal::Revert => ("process.revert", None),
     };
     let outcome = match &row.outcome.end {
         End::Done => Outcome::done(),
         End::Already => Outcome { code: Some("already".to_owned()), ..Outcome::done() },
-        End::Refused(refusal) => Outcome::refused(refusal.code()),
+        End::Refused(refusal) => Outcome::refused(refusal.code),
         End::Failed(_) => Outcome::failed("unexpected"),
     };
     let mut detail = BTreeMap::from([

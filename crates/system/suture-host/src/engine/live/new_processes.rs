@@ -3,22 +3,19 @@
 //! A process created during the operation may have the old code, so the scan repeats until nothing
 //! is left to do. A forked child inherits the patch state of its parent.
 
-use suture_livepatch::operation::Goal;
-use suture_livepatch::outcome::{End, Refusal};
-use suture_process::TargetProcess;
-
-use super::operate::concerns;
+use super::operate::Goal;
+use super::outcome::End;
 use super::patch_name::Part;
+use super::process::Process;
 use super::row::{Row, Unexamined};
 use crate::Failure;
-use crate::engine::engine;
 
 /// Most rescans. The limit is reached only if unpatched processes keep starting.
 const PASSES_MAX: usize = 20;
 
 /// Selects the processes that match a predicate, given the rows of earlier passes.
 type Choose<'c> =
-    dyn Fn(&[Row], &dyn Fn(&TargetProcess) -> bool) -> Result<(Vec<i32>, Unexamined), Failure> + 'c;
+    dyn Fn(&[Row], &dyn Fn(&Process) -> bool) -> Result<(Vec<i32>, Unexamined), Failure> + 'c;
 
 /// Operates on the processes that `choose` finds until there are no more, and adds them to `rows`.
 pub(super) fn catch_up(
@@ -49,16 +46,16 @@ pub(super) fn catch_up(
 
 /// A process that has ended needs nothing.
 fn drop_ended(rows: &mut Vec<Row>) {
-    rows.retain(|row| row.outcome.end != End::Refused(Refusal::Gone));
+    rows.retain(|row| !matches!(&row.outcome.end, End::Refused(why) if why.is_gone()));
 }
 
 /// Whether a process needs this pass: it is new, or has since run another program or loaded a
 /// library.
-fn needs(goal: Goal, parts: &[Part<'_>], rows: &[Row], target: &TargetProcess) -> bool {
+fn needs(goal: Goal, parts: &[Part<'_>], rows: &[Row], target: &Process) -> bool {
     let mut known = rows.iter().filter(|row| row.pid == target.pid).peekable();
     if known.peek().is_none() {
-        return parts.iter().any(|part| concerns(part, target));
+        return target.is_concerned(parts);
     }
-    let has_left = |part| engine().0.iter().any(|engine| engine.has_left(goal, part, target));
+    let has_left = |part| target.views.iter().any(|view| view.has_left(goal, part));
     known.all(|row| row.outcome.is_success()) && parts.iter().any(has_left)
 }

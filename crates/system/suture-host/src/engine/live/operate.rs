@@ -2,18 +2,32 @@
 
 use std::time::Duration;
 
-use suture_livepatch::operation::Goal;
-use suture_process::TargetProcess;
-
-use super::applied::unreadable;
 use super::entries::{concerned, entries};
 use super::new_processes;
 use super::patch_name::{Part, PatchName};
+use super::process::Process;
 use super::row::{Row, Unexamined};
 use crate::Failure;
 use crate::audit::Act;
 use crate::engine::engine;
 use crate::processes::{self, Selection};
+
+/// The state that an operation is to reach.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Goal {
+    /// The patch is in the process.
+    Apply {
+        /// Whether the old code keeps running.
+        dark: bool,
+    },
+    /// An applied patch is switched.
+    Toggle {
+        /// Whether the new code is to run.
+        on: bool,
+    },
+    /// The patch is no longer part of the process.
+    Revert,
+}
 
 /// The requested operation.
 #[derive(Debug, Clone, Copy)]
@@ -72,16 +86,16 @@ pub fn run(
     let goal = request.goal;
     let parts = ordered(patch, goal);
     let (pids, mut unexamined) =
-        choose(targets, &[], &|target| parts.iter().any(|part| concerns(part, target)))?;
+        choose(targets, &[], &|target| target.is_concerned(&parts))?;
     act.on_each(concerned(&parts, &pids));
-    act.on_first_interruption(suture_process::interrupt)?;
+    act.on_first_interruption(|| engine().0.iter().for_each(|engine| engine.interrupt()))?;
     let mut rows = operate_on_all(request, &parts, &pids, stop);
     if matches!(targets, Targets::All) && !rows.is_empty() {
         let again = |pids: &[i32]| {
             act.on_each(concerned(&parts, pids));
             operate_on_all(request, &parts, pids, stop)
         };
-        let choose = |known: &[Row], wanted: &dyn Fn(&TargetProcess) -> bool| choose(targets, known, wanted);
+        let choose = |known: &[Row], wanted: &dyn Fn(&Process) -> bool| choose(targets, known, wanted);
         unexamined = new_processes::catch_up((goal, &parts), &mut rows, &choose, &again);
     }
     act.set_entries(entries(goal, patch, &rows));
@@ -123,7 +137,7 @@ fn operate(request: OperationRequest<'_>, parts: &[Part<'_>], pid: i32, stop: St
 fn choose(
     targets: &Targets,
     known: &[Row],
-    wanted: &dyn Fn(&TargetProcess) -> bool,
+    wanted: &dyn Fn(&Process) -> bool,
 ) -> Result<(Vec<i32>, Unexamined), Failure> {
     let mut unexamined = Unexamined::default();
     if let Targets::Chosen(selection) = targets {
@@ -131,17 +145,13 @@ fn choose(
     }
     let mut pids = Vec::new();
     for pid in processes::all()? {
-        match TargetProcess::examine(pid) {
+        match Process::examine(pid) {
             Ok(target) if wanted(&target) => pids.push(pid),
             Ok(_) if known.iter().any(|row| row.pid == pid) => {}
             // What can't be read might be this patch.
-            Ok(target) => unexamined.extend(unreadable(&target)),
+            Ok(target) => unexamined.extend(target.unreadable()),
             Err(why) => unexamined.extend(Some(why).filter(|_| suture_os::process::runs_a_program(pid))),
         }
     }
     Ok((pids, unexamined))
-}
-
-pub(super) fn concerns(part: &Part<'_>, target: &TargetProcess) -> bool {
-    engine().0.iter().any(|engine| engine.concerns(part, target))
 }

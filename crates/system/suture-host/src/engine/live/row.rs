@@ -1,10 +1,9 @@
 //! The outcome for each process.
 
 use serde::Serialize;
-use suture_livepatch::outcome::{Outcome, Refusal};
 
 use super::applied::OldCode;
-use super::explanation::{Explanation, explain};
+use super::outcome::{Outcome, Refusal};
 
 /// One process that was operated on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,8 +20,6 @@ pub struct Row {
     pub old_code: Vec<OldCode>,
     /// How it ended.
     pub outcome: Outcome,
-    /// Why it was refused, in view of the patch that was named.
-    pub explanation: Option<Explanation>,
 }
 
 /// A patch that has made way for another.
@@ -34,13 +31,6 @@ pub struct Replaced {
     pub functions: Vec<String>,
     /// Those of them that run the code of the build again.
     pub reopened: Vec<String>,
-}
-
-impl Row {
-    /// Explains this row's refusal.
-    pub fn explained(&self, refusal: &Refusal) -> Explanation {
-        self.explanation.clone().unwrap_or_else(|| explain(self.pid, refusal))
-    }
 }
 
 /// Processes that couldn't be examined and might be targets.

@@ -21,10 +21,12 @@ pub(super) fn auditor(known: &Known) -> Auditor<'_> {
     let bundles =
         known.bundles.iter().map(|ids| ids.iter().map(|id| (id.as_str(), &known.deltas[id])).collect());
     let mut others = OtherBuilds::new(bundles.collect());
-    Box::new(move |target, found| {
+    Box::new(move |pid, found| {
+        let target = &super::examine(pid)?;
         let written = patches::compare(target, &known.deltas, &known.withdrawn, found);
         fix::compare(target, &known.deltas, found);
         others.compare(target, found);
         code::compare(target, &written, found);
+        Ok(())
     })
 }

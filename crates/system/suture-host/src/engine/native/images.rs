@@ -6,7 +6,7 @@ use suture_process::{Remaining, TargetProcess};
 use crate::engine::live::applied::{Applied, OldCode, PatchState, UNKNOWN};
 
 /// Lists each patch once, even if it is in several copies of its module.
-pub(super) fn applied(target: &TargetProcess) -> Vec<Applied> {
+pub(crate) fn applied(target: &TargetProcess) -> Vec<Applied> {
     let mut patches: Vec<Vec<&PatchImage>> = Vec::new();
     for image in target.applied() {
         match patches.iter_mut().find(|images| images[0].record.id == image.record.id) {

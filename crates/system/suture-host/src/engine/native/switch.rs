@@ -1,16 +1,16 @@
 //! Applies, toggles or reverts machine code in one process.
 
 use suture_livepatch::image::PatchImage;
-use suture_livepatch::operation::Goal;
+use suture_livepatch::operation::Goal as NativeGoal;
 use suture_livepatch::outcome::{End, Outcome, Refusal};
 use suture_livepatch::switch::Direction;
 use suture_patch::Told;
 use suture_process::{Patch, Request, TargetProcess};
 
-use super::{Native, config};
+use super::{config, examine, explanation};
 use crate::engine::live::applied::lasting_old_code;
-use crate::engine::live::explanation::explain_for;
-use crate::engine::live::operate::{OperationRequest, StopOptions};
+use crate::engine::live::View as _;
+use crate::engine::live::operate::{Goal, OperationRequest, StopOptions};
 use crate::engine::live::patch_name::Part;
 use crate::engine::live::row::{Replaced, Row};
 
@@ -32,19 +32,16 @@ pub(super) fn operate(
     let StopOptions { deadline, stop_all } = stop;
     let OperationRequest { goal, replace, beside, awaits_point } = request;
     let name = suture_os::process::name(pid);
-    let row = |patch: &str, outcome: Outcome| {
-        let part = chosen.iter().find(|part| part.id() == Some(patch));
-        let explanation = match (&outcome.end, part) {
-            (End::Refused(refusal), Some(part)) => Some(explain_for(pid, part, refusal)),
-            _ => None,
-        };
-        let leaves_nothing = matches!(part, Some(Part::Delta(delta, _))
+    let part = |patch: &str| chosen.iter().copied().find(|part| part.id() == Some(patch));
+    let row = |patch: &str, outcome| {
+        let outcome = explanation::outcome(pid, part(patch), outcome);
+        let leaves_nothing = matches!(part(patch), Some(Part::Delta(delta, _))
             if !delta.meta.kind.is_go() && delta.meta.report.already_run.is_empty());
-        let may_be_on = matches!(outcome.end, End::Done | End::Already) && goal != Goal::Revert;
+        let may_be_on = outcome.is_success() && goal != Goal::Revert;
         let old_code =
-            if may_be_on && !leaves_nothing { lasting_old_code(&Native, pid, patch) } else { Vec::new() };
+            if may_be_on && !leaves_nothing { lasting_old_code(&|| examine(pid)?.patches(), patch) } else { Vec::new() };
         let name = name.clone();
-        Row { pid, name, patch: patch.to_owned(), replaced: Vec::new(), old_code, outcome, explanation }
+        Row { pid, name, patch: patch.to_owned(), replaced: Vec::new(), old_code, outcome }
     };
     let is_every = matches!(parts, [Part::Every]);
     // The applied patches are needed only to revert all of them or to replace some.
@@ -65,7 +62,7 @@ pub(super) fn operate(
     });
     let patches = patches.chain(every.iter().map(|patch| Patch::Id(&patch.id)));
     let requests: Vec<Request<'_>> =
-        patches.map(|patch| Request { goal, patch, deadline, stop_all, replace, beside }).collect();
+        patches.map(|patch| Request { goal: native_goal(goal), patch, deadline, stop_all, replace, beside }).collect();
     if requests.is_empty() {
         let outcome = Outcome { end: End::Already, pause_us: 0, hooks_ms: None, attempts: 0 };
         return vec![row("", outcome)];
@@ -93,6 +90,14 @@ pub(super) fn operate(
             rows
         }
         Err((which, outcome)) => vec![row(requests[which].patch.id(), outcome)],
+    }
+}
+
+fn native_goal(goal: Goal) -> NativeGoal {
+    match goal {
+        Goal::Apply { dark } => NativeGoal::Apply { dark },
+        Goal::Toggle { on } => NativeGoal::Toggle(Direction::of(on)),
+        Goal::Revert => NativeGoal::Revert,
     }
 }
 
@@ -142,9 +147,7 @@ pub(super) fn has_reached_goal(goal: Goal, part: &Part<'_>, target: &TargetProce
     let is_everywhere = !images.is_empty() && images.iter().all(|image| target.without(image).is_empty());
     match goal {
         Goal::Apply { dark } => is_everywhere && (dark || images.iter().all(|image| image.head.switch)),
-        Goal::Toggle(direction) => {
-            images.iter().all(|image| image.head.switch == (direction == Direction::On))
-        }
+        Goal::Toggle { on } => images.iter().all(|image| image.head.switch == on),
         Goal::Revert => images.is_empty(),
     }
 }
