@@ -43,3 +43,27 @@ fn probes_on_replaced_functions_count_and_harm_nobody() {
     assert_eq!(pair.operate(&["revert"], &target, &[]).outcome(), "done");
     assert_eq!(target.ask("5"), OLD);
 }
+
+/// The jump in `same` covers the instructions at the offsets 2 and 5.
+#[test]
+fn probes_on_the_bytes_of_a_jump_refuse_the_switch_or_end_the_protection() {
+    require_root();
+    let pair = Pair::build("c/probed.c", "gcc -O2 -fcf-protection=none");
+    pair.diff();
+    for offset in [2, 5] {
+        let mut target = pair.start();
+        assert_eq!(target.ask("5"), OLD);
+        let probes = Probes::set(&pair.old, &["same"], At::Offset(offset));
+        assert_eq!(pair.operate(&["apply"], &target, &[]).code(), "foreign-code");
+        probes.enable("0");
+        assert_eq!(pair.operate(&["apply", "--dark"], &target, &[]).outcome(), "done");
+        probes.enable("1");
+        assert_eq!(pair.operate(&["toggle", "on"], &target, &[]).code(), "foreign-code");
+        assert_eq!(target.ask("5"), OLD);
+        probes.enable("0");
+        assert_eq!(pair.operate(&["toggle", "on"], &target, &[]).outcome(), "done");
+        assert!(target.is_protected());
+        probes.enable("1");
+        assert!(!target.is_protected());
+    }
+}

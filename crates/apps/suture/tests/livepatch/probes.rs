@@ -10,6 +10,8 @@ use tempfile::TempDir;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum At {
     Entry,
+    /// The instruction at this offset from the entry.
+    Offset(usize),
     Return,
 }
 
@@ -36,7 +38,11 @@ impl Probes {
                 build.symbols().iter().find(|symbol| symbol.name == *function).expect("the function");
             let code = build.read(symbol.address, 1).expect("its code");
             let offset = code.as_ptr() as usize - bytes.as_ptr() as usize;
-            let kind = if at == At::Entry { 'p' } else { 'r' };
+            let (kind, offset) = match at {
+                At::Entry => ('p', offset),
+                At::Offset(inside) => ('p', offset + inside),
+                At::Return => ('r', offset),
+            };
             let event = format!("{kind}:{}/{function} {}:{offset:#x}", probes.group, program.display());
             probes.say(&event).unwrap();
             probes.names.push((*function).to_owned());

@@ -8,6 +8,8 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use suture_host::engine::live::applied::Applied;
+use suture_process::TargetProcess;
 use tempfile::TempDir;
 
 use crate::shared_builds;
@@ -264,6 +266,12 @@ impl Target {
 
     pub(crate) fn pid(&self) -> i32 {
         self.pid
+    }
+
+    /// Whether it has patches, and each counts as protection in `ps --outdated` and `fix`.
+    pub(crate) fn is_protected(&self) -> bool {
+        let patches = suture_host::listing::process(&TargetProcess::examine(self.pid).unwrap()).patches;
+        !patches.is_empty() && patches.iter().all(Applied::protects)
     }
 
     /// Waits for its end, which must come.

@@ -155,7 +155,7 @@ impl fmt::Display for OldCode {
 impl Applied {
     /// Whether only new code can run.
     pub fn protects(&self) -> bool {
-        self.state == PatchState::On && self.old_code.is_empty()
+        self.state == PatchState::On && !self.unfinished && self.old_code.is_empty()
     }
 
     /// Its old code in words, if it has any.
