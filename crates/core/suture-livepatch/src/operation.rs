@@ -207,14 +207,19 @@ impl Operation {
             (Goal::Toggle(_), ImageState::Installed | ImageState::Reverted) => {
                 self.finish(End::Refused(Refusal::NotApplied))
             }
+            // The process may have loaded an unwinder since the image was installed.
+            (_, ImageState::Applied) if self.way == Some(Direction::On) => self.register_frames(now),
             (_, ImageState::Applied) | (Goal::Revert, ImageState::Installed) => self.next_effect(now),
         }
     }
 
-    /// Whether the switch is in the requested position and no write or hook is outstanding.
+    /// Whether the switch is in the requested position and no write, hook or registration is outstanding.
     fn is_complete(&self) -> bool {
         let head = &self.image.head;
-        self.settled && self.way == Some(Direction::of(head.switch)) && self.image.hooks_settled()
+        self.settled
+            && self.way == Some(Direction::of(head.switch))
+            && self.image.hooks_settled()
+            && (!head.switch || self.next_registration().is_none())
     }
 
     fn install(&mut self) -> Effect {
@@ -226,17 +231,17 @@ impl Operation {
         if installation.mapped { Effect::Refill(installation) } else { Effect::Install(installation) }
     }
 
+    /// The call that tells the next unwinder of the patch's frames.
+    fn next_registration(&self) -> Option<Call> {
+        let (record, known) = (&self.image.record, usize::from(self.image.head.frames_registered));
+        let arguments = [record.frames?, record.image.start + UNWINDER_OBJECT_OFFSETS.get(known)?];
+        Some(Call { what: "__register_frame_info", function: *self.register_frames.get(known)?, arguments })
+    }
+
     fn register_frames(&mut self, now: Now) -> Effect {
-        let known = usize::from(self.image.head.frames_registered);
-        let next = self.register_frames.get(known).zip(UNWINDER_OBJECT_OFFSETS.get(known));
-        match (self.image.record.frames, next) {
-            (Some(frames), Some((&function, offset))) => {
-                self.at = Step::RegisterFrames;
-                let object = self.image.record.image.start + offset;
-                Effect::Call(Call { what: "__register_frame_info", function, arguments: [frames, object] })
-            }
-            _ => self.next_effect(now),
-        }
+        let Some(call) = self.next_registration() else { return self.next_effect(now) };
+        self.at = Step::RegisterFrames;
+        Effect::Call(call)
     }
 
     /// Derives the next step from the head of the image, wherever an earlier patcher was killed.

@@ -97,6 +97,7 @@ mod syscalls;
 mod target;
 mod tracee;
 mod transaction;
+mod unwinders;
 mod writer;
 
 pub use config::Config;

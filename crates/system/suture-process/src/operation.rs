@@ -308,7 +308,7 @@ fn begin_operation(
     plan: plan::Ready,
     journal: &mut Journal,
 ) -> Result<Operation, Refusal> {
-    let settled = target.is_settled(&plan.image);
+    let settled = plan.is_base || target.is_settled(&plan.image);
     if cgroup_memory::is_needed(request.goal, &plan.image, settled) {
         cgroup_memory::check(target.pid, &plan.image)?;
         pages::check(target, &plan.image)?;
@@ -319,7 +319,7 @@ fn begin_operation(
         target.mark(copy)?;
     }
     let deadline_ms = request.deadline.as_millis() as u64;
-    let plan::Ready { image, installation, register_frames } = plan;
+    let plan::Ready { image, installation, register_frames, .. } = plan;
     Ok(Operation::new(request.goal, image, settled, installation, register_frames, deadline_ms))
 }
 

@@ -15,6 +15,7 @@ use crate::arch::stubs;
 use crate::request::{Patch, Request, Task};
 use crate::symbol_scope::Scope;
 use crate::target::TargetProcess;
+use crate::unwinders::unwinders;
 use crate::{freezer, go, overwrites, pending_call, replacement, static_symbols, sys};
 
 /// An operation can begin, or it is over already.
@@ -30,6 +31,8 @@ pub(crate) struct Ready {
     pub(crate) image: PatchImage,
     pub(crate) installation: Option<Box<Installation>>,
     pub(crate) register_frames: Vec<u64>,
+    /// Whether its patch sites belong to dependent patches, and must stay as they are.
+    pub(crate) is_base: bool,
 }
 
 /// Plans a task for `target`, after any pending call into the same patch has returned.
@@ -83,10 +86,12 @@ pub(crate) fn plan(
             let applied = image.filter(|image| image.head.state == ImageState::Applied);
             if let Some(image) = applied {
                 // The sites jump to dependent patches, and a base patch cannot be off.
-                if !dependents(target, image).is_empty() {
+                let is_base = !dependents(target, image).is_empty();
+                if is_base && !target.is_unknown_to_unwinder(image) {
                     return Ok(ALREADY);
                 }
-                return Ok(operate(image.clone(), None, register_frames));
+                let ready = Ready { image: image.clone(), installation: None, register_frames, is_base };
+                return Ok(Plan::Operate(Box::new(ready)));
             }
             let module = module.ok_or(Refusal::NotApplied)?;
             check_address_range(delta, module)?;
@@ -156,21 +161,7 @@ fn without_module(target: &TargetProcess, request: &Request<'_>) -> Result<Plan,
 }
 
 fn operate(image: PatchImage, installation: Option<Box<Installation>>, register_frames: Vec<u64>) -> Plan {
-    Plan::Operate(Box::new(Ready { image, installation, register_frames }))
-}
-
-/// The frame registration functions of the unwinder in the patched build and of the one that
-/// libraries use.
-fn unwinders(patch: &Patch<'_>, module: Option<&Module>, scope: &Scope<'_>) -> Vec<u64> {
-    let own = match patch {
-        Patch::Delta { delta, .. } => {
-            let address = delta.meta.register_frames.zip(module);
-            address.map(|(address, module)| address.wrapping_add(module.bias))
-        }
-        Patch::Id(_) => None,
-    };
-    let shared = scope.function("__register_frame_info");
-    own.into_iter().chain(shared.filter(|shared| Some(*shared) != own)).collect()
+    Plan::Operate(Box::new(Ready { image, installation, register_frames, is_base: false }))
 }
 
 /// The function that returns the address of `errno`, from the C library or a static executable.

@@ -130,6 +130,10 @@ fn text(Document { processes, report, .. }: &Document, look: &Look) -> String {
                 patch.by,
             );
             let what = if patch.unfinished { format!("{what}; {UNFINISHED}") } else { what };
+            let what = match patch.reapply {
+                Some(why) => format!("{what}; {why}: apply it again"),
+                None => what,
+            };
             let tone = if patch.protects() { Tone::Good } else { Tone::Plain };
             rows.push(vec![
                 cell("", Tone::Plain),

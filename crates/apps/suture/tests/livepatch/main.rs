@@ -53,6 +53,7 @@ mod texts;
 mod tls;
 mod tools;
 mod transient;
+mod unwinders;
 mod weak;
 
 use support::{Pair, Target};

@@ -110,7 +110,7 @@ impl Engines {
 
 fn examined(target: &Process) -> Result<Examined, Refusal> {
         let state = |patch: &applied::Applied| match patch.state {
-            _ if patch.unfinished => PatchState::Partly,
+            _ if !patch.is_complete() => PatchState::Partly,
             applied::PatchState::On => PatchState::On,
             applied::PatchState::Off | applied::PatchState::Dark => PatchState::Off,
             applied::PatchState::Partly => PatchState::Partly,

@@ -31,6 +31,7 @@ pub(super) fn applied(jvm: &Jvm) -> Result<Vec<Applied>, Refusal> {
         copies: 1,
         copies_on: patch.is_on.into(),
         unfinished: false,
+        reapply: None,
         name: patch.name,
         build_id: patch.build_id,
         changed_at: patch.changed_at,

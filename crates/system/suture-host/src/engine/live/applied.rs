@@ -47,6 +47,9 @@ pub struct Applied {
     /// Whether an operation on it is running or was interrupted. The switch is definite, but data
     /// that the patch overwrites may not match it.
     pub unfinished: bool,
+    /// Why it must be applied again, if the process has changed since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reapply: Option<&'static str>,
     /// Module that it patches.
     pub name: String,
     /// The build-id of that module.
@@ -155,7 +158,12 @@ impl fmt::Display for OldCode {
 impl Applied {
     /// Whether only new code can run.
     pub fn protects(&self) -> bool {
-        self.state == PatchState::On && !self.unfinished && self.old_code.is_empty()
+        self.state == PatchState::On && self.is_complete() && self.old_code.is_empty()
+    }
+
+    /// Whether another operation would have nothing to do.
+    pub(in crate::engine) fn is_complete(&self) -> bool {
+        !self.unfinished && self.reapply.is_none()
     }
 
     /// Its old code in words, if it has any.

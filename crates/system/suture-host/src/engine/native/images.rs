@@ -59,6 +59,10 @@ fn patch(target: &TargetProcess, images: &[&PatchImage]) -> Applied {
         copies,
         copies_on,
         unfinished: !images.iter().all(|image| is_settled(target, image)),
+        reapply: images
+            .iter()
+            .any(|image| target.is_unknown_to_unwinder(image))
+            .then_some("an unwinder was loaded after the patch, so an exception through the new code would end the process"),
         name: image.record.name.clone(),
         build_id: image.record.build_id.clone(),
         changed_at: head.changed_at,
