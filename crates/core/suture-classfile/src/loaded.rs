@@ -2,6 +2,7 @@
 //!
 //! A JVM gives out instructions and constants, but no handlers and no bootstrap methods.
 
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -9,7 +10,7 @@ use crate::access::SYNTHETIC;
 use crate::bytes::{Error, Reader, TOO_LARGE, Writer as _};
 use crate::class::Class;
 use crate::code::{Code, Frame, Instruction};
-use crate::opcode::{GOTO, IRETURN, RETURN};
+use crate::opcode::{ATHROW, GOTO, IRETURN, RETURN};
 use crate::pool::{Pool, Value};
 
 /// The name of a method, its type, and the bytes of its instructions.
@@ -26,7 +27,7 @@ pub enum Likeness {
     Same,
     /// It has the fix, and other code besides, as a profiler adds.
     Extended,
-    /// The fix is not found in it.
+    /// The fix is not found in it, or a call can return without running the fix.
     Unfixed,
 }
 
@@ -52,7 +53,7 @@ impl Loaded {
             let own = own.map_or(&[][..], |own| &own.2);
             if own == new {
                 Likeness::Same
-            } else if old == new || own != old && has_fix(own, &old, &new) {
+            } else if old == new || own != old && has_fix(own, &old, &new) && !can_skip(own, &new) {
                 Likeness::Extended
             } else {
                 Likeness::Unfixed
@@ -118,9 +119,67 @@ fn has_fix(own: &[Instruction], old: &[Instruction], new: &[Instruction]) -> boo
     old != new && contains(&own, &new) && (contains(&new, &old) || !contains(&own, &old))
 }
 
-/// What stays when an agent wraps a method. It renumbers variables and places, and turns returns into jumps.
+/// Whether `wrapper` can return without having taken the steps of a whole path through `inner`.
+fn can_skip(wrapper: &[Instruction], inner: &[Instruction]) -> bool {
+    let inner_steps: Vec<_> = inner.iter().map(step).collect();
+    // The place after the last instruction stands for all returns.
+    let enter = |reached: &mut [bool], mut open: Vec<usize>| {
+        while let Some(place) = open.pop() {
+            let is_new = reached.get_mut(place).is_some_and(|known| !core::mem::replace(known, true));
+            if is_new && inner_steps.get(place) == Some(&None) {
+                open.extend(successors(inner, place));
+            }
+        }
+    };
+    let mut start = alloc::vec![false; inner.len() + 1];
+    enter(&mut start, alloc::vec![0]);
+    // For the start of each straight run of the wrapper, the places of `inner` that all paths have reached.
+    let (mut known, mut open) = (BTreeMap::from([(0, start)]), BTreeSet::from([0]));
+    while let Some(mut place) = open.pop_first().filter(|place| *place < wrapper.len()) {
+        let mut reached = known.get(&place).cloned().unwrap_or_default();
+        let next = loop {
+            let (taken, next) = (wrapper.get(place).and_then(step), successors(wrapper, place));
+            let alike = (0..).zip(inner_steps.iter().zip(&reached));
+            let alike = alike.filter(|(_, (step, is_reached))| **is_reached && **step == taken);
+            let further = alike.flat_map(|(at, _)| successors(inner, at)).collect();
+            enter(&mut reached, further);
+            place += 1;
+            if next != [place] || place == wrapper.len() {
+                break next;
+            }
+        };
+        for place in next {
+            let before = known.get(&place);
+            let common = before.unwrap_or(&reached).iter().zip(&reached).map(|(one, other)| *one && *other);
+            let common: Vec<_> = common.collect();
+            if before != Some(&common) {
+                known.insert(place, common);
+                open.insert(place);
+            }
+        }
+    }
+    known.get(&wrapper.len()).is_some_and(|reached| reached.last() != Some(&true))
+}
+
+/// The places that can follow an instruction without an exception. A return leads to the end of the code.
+fn successors(code: &[Instruction], place: usize) -> Vec<usize> {
+    match code.get(place) {
+        None | Some(Instruction::Plain(ATHROW)) => Vec::new(),
+        Some(Instruction::Plain(IRETURN..=RETURN)) => alloc::vec![code.len()],
+        Some(Instruction::Jump(GOTO, to)) => alloc::vec![*to],
+        Some(Instruction::Jump(_, to)) => alloc::vec![place + 1, *to],
+        Some(Instruction::Switch(default, cases)) => cases.iter().map(|(_, to)| *to).chain([*default]).collect(),
+        Some(_) => alloc::vec![place + 1],
+    }
+}
+
 fn steps(instructions: &[Instruction]) -> Vec<Instruction> {
-    let step = |instruction: &Instruction| match *instruction {
+    instructions.iter().filter_map(step).collect()
+}
+
+/// What stays when an agent wraps a method. It renumbers variables and places, and turns returns into jumps.
+fn step(instruction: &Instruction) -> Option<Instruction> {
+    match *instruction {
         Instruction::Plain(IRETURN..=RETURN) | Instruction::Jump(GOTO, _) => None,
         Instruction::Local(opcode, _) | Instruction::Jump(opcode, _) => Some(Instruction::Plain(opcode)),
         Instruction::Increment(_, amount) => Some(Instruction::Increment(0, amount)),
@@ -128,8 +187,7 @@ fn steps(instructions: &[Instruction]) -> Vec<Instruction> {
             Some(Instruction::Switch(0, cases.iter().map(|(key, _)| (*key, 0)).collect()))
         }
         _ => Some(instruction.clone()),
-    };
-    instructions.iter().filter_map(step).collect()
+    }
 }
 
 /// Whether `whole` has all of `part` in its order.

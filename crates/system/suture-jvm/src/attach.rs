@@ -12,15 +12,13 @@ use rustix::fs::{AtFlags, Mode, OFlags, StatVfsMountFlags};
 use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
 use rustix::process::{Gid, PidfdFlags, Signal, Uid};
 
-use crate::process::{Jvm, read};
+use crate::process::{AGENT_FILE, FILE_PREFIX, Jvm, read};
 use crate::refusal::{RESTART, Refusal, START_OPTION};
 
 /// The library, which the start option `-agentpath` can load too.
 pub const AGENT: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libagent.so"));
-const LIBRARY: &str = "suture-agent.so";
 /// Where the agent may lie. Each is tried until one takes a file that can be executed.
 const PLACES: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
-const PREFIX: &str = "/.suture-";
 const POLL: Duration = Duration::from_millis(2);
 
 /// An attachment that can take one request.
@@ -148,7 +146,7 @@ impl Attachment<'_> {
 
     /// An agent that was there from the start reads the path of each request from a pipe.
     fn through_pipe(&self, pipe: u32, request: &[u8], answer_max: Duration) -> Result<String, Refusal> {
-        let name = format!("{}{}", &PREFIX[1..], self.unique());
+        let name = format!("{}{}", &FILE_PREFIX[1..], self.unique());
         let found = PLACES.iter().find_map(|place| {
             let directory = self.directory(place).ok()?;
             create(&directory, &name, request).ok().map(|()| (place, directory))
@@ -208,7 +206,7 @@ impl Attachment<'_> {
             let (place, name) = path.rsplit_once('/').unwrap_or_default();
             let parent = self.directory(place)?;
             let allows_code = !rustix::fs::fstatvfs(&parent)?.f_flag.contains(StatVfsMountFlags::NOEXEC);
-            if !allows_code || !PLACES.contains(&place) || !path[place.len()..].starts_with(PREFIX) {
+            if !allows_code || !PLACES.contains(&place) || !path[place.len()..].starts_with(FILE_PREFIX) {
                 return Err(std::io::Error::other("no code may be loaded from there"));
             }
             let made = rustix::fs::mkdirat(&parent, name, Mode::RWXU);
@@ -217,18 +215,18 @@ impl Attachment<'_> {
                 return Err(std::io::Error::other("another user has its directory"));
             }
             // musl knows a loaded library by its file, which therefore stays.
-            if rustix::fs::statat(&home, LIBRARY, AtFlags::SYMLINK_NOFOLLOW).is_err() {
+            if rustix::fs::statat(&home, AGENT_FILE, AtFlags::SYMLINK_NOFOLLOW).is_err() {
                 create(&home, unique, AGENT)?;
-                rustix::fs::renameat(&home, unique, &home, LIBRARY)?;
+                rustix::fs::renameat(&home, unique, &home, AGENT_FILE)?;
             }
             Ok((path, home))
         };
-        let first = make(known.map_or_else(|| format!("{}{PREFIX}{unique}", PLACES[0]), str::to_owned));
+        let first = make(known.map_or_else(|| format!("{}{FILE_PREFIX}{unique}", PLACES[0]), str::to_owned));
         let others = || {
             PLACES[1..]
                 .iter()
                 .filter(|_| known.is_none())
-                .find_map(|place| make(format!("{place}{PREFIX}{unique}")).ok())
+                .find_map(|place| make(format!("{place}{FILE_PREFIX}{unique}")).ok())
         };
         first
             .or_else(|error| others().ok_or(error))
@@ -239,9 +237,9 @@ impl Attachment<'_> {
         let unique = self.unique();
         // Under its first path, the JVM finds the loaded agent again.
         let mapped = self.jvm.maps.lines().find_map(|line| {
-            line[line.find('/')?..].trim_end_matches(" (deleted)").strip_suffix(LIBRARY)?.strip_suffix('/')
+            line[line.find('/')?..].trim_end_matches(" (deleted)").strip_suffix(AGENT_FILE)?.strip_suffix('/')
         });
-        if !has_glibc(&self.jvm.maps) && self.jvm.maps.contains(&format!("/{LIBRARY} (deleted)")) {
+        if !has_glibc(&self.jvm.maps) && self.jvm.maps.contains(&format!("/{AGENT_FILE} (deleted)")) {
             let why = "the file of its agent was deleted, and musl would load a second agent";
             return Err(Refusal::new("attach-disabled", why, RESTART));
         }
@@ -250,11 +248,11 @@ impl Attachment<'_> {
         let said = create(&home, &unique, request).and_then(|()| {
             socket.set_nonblocking(false)?;
             socket.set_read_timeout(Some(answer_max))?;
-            socket.write_all(format!("1\0load\0{path}/{LIBRARY}\0true\0{path}/{unique}\0").as_bytes())?;
+            socket.write_all(format!("1\0load\0{path}/{AGENT_FILE}\0true\0{path}/{unique}\0").as_bytes())?;
             read(&socket).ok_or(std::io::ErrorKind::TimedOut.into())
         });
         let answered = read_answer(&home, &answer);
-        let library = has_glibc(&self.jvm.maps).then_some(LIBRARY);
+        let library = has_glibc(&self.jvm.maps).then_some(AGENT_FILE);
         for name in [unique.as_str(), &answer].into_iter().chain(library) {
             let _ = rustix::fs::unlinkat(&home, name, AtFlags::empty());
         }

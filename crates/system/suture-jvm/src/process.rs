@@ -1,8 +1,8 @@
 //! Tells from `/proc` whether a process is a JVM, and whether attaching to it is safe.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::Read as _;
+use std::io::{Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 
 use object::read::elf::ElfFile64;
@@ -15,6 +15,10 @@ use crate::refusal::{Refusal, START_OPTION};
 const FILE_BYTES_MAX: u64 = 16 << 20;
 /// A JVM loads the agents of its options within this time.
 const START_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+/// The name of the agent's file.
+pub(crate) const AGENT_FILE: &str = "suture-agent.so";
+/// The beginning of the names of all that Suture puts into a JVM's temporary directory.
+pub(crate) const FILE_PREFIX: &str = "/.suture-";
 const QUIT: u64 = 1 << (3 - 1);
 
 /// A running JVM.
@@ -80,12 +84,27 @@ impl Jvm {
 
     /// Only an agent can change a loaded class. These are the others that its options and its libraries show.
     pub fn other_agents(&self) -> Vec<String> {
-        let named = self.agents().map(|own| own.split('=').next().unwrap_or_default().to_owned());
-        let paths = self.maps.lines().filter_map(|line| Some(&line[line.find('/')?..]));
-        let libraries: BTreeSet<_> = paths.filter(|path| path.contains(".so")).collect();
-        let loaded = libraries.into_iter().filter(|path| self.open(Path::new(path)).is_some_and(is_agent));
-        let is_own = |agent: &String| agent.rsplit('/').next().is_some_and(|name| name.contains("suture"));
-        named.chain(loaded.map(str::to_owned)).filter(|agent| !is_own(agent)).collect()
+        // A library with a path is among the mappings, where its content shows whose it is.
+        let named = self.agents().filter(|option| !option.starts_with("-agentpath:"));
+        let named = named.map(|option| option.split('=').next().unwrap_or_default().to_owned());
+        let code = self.maps.lines().filter_map(|line| {
+            let (range, rest) = line.split_once(" r-xp ")?;
+            Some((&rest[rest.find('/')?..], range))
+        });
+        let is_other = |(path, range): &(&str, &str)| {
+            let library = self.open(Path::new(path)).or_else(|| reopen(&self.mapped_file(range)?));
+            // A deleted file can't be opened without `CAP_CHECKPOINT_RESTORE`.
+            library.map_or(!is_attached_agent(path), |library| is_agent(&library) && !is_own_agent(&library))
+        };
+        let files: BTreeMap<_, _> = code.collect();
+        named.chain(files.into_iter().filter(is_other).map(|(path, _)| path.to_owned())).collect()
+    }
+
+    /// The link to the file of a mapping. Its name lacks the leading zeros that the list of mappings has.
+    fn mapped_file(&self, range: &str) -> Option<PathBuf> {
+        let (start, end) = range.split_once('-')?;
+        let [start, end] = [start, end].map(|address| address.trim_start_matches('0'));
+        Some(self.path(&format!("map_files/{start}-{end}")))
     }
 
     fn flag(&self, name: &str) -> Option<bool> {
@@ -190,12 +209,24 @@ impl Jvm {
 }
 
 /// Whether a library has one of the entries of an agent.
-fn is_agent(library: File) -> bool {
+fn is_agent(library: &File) -> bool {
     let content = ReadCache::new(library);
     ElfFile64::<LittleEndian, _>::parse(&content).is_ok_and(|library| {
         let mut own = library.dynamic_symbols().filter(|symbol| !symbol.is_undefined());
         own.any(|symbol| matches!(symbol.name(), Ok("Agent_OnLoad" | "Agent_OnAttach")))
     })
+}
+
+/// Each version of Suture's agent has the name of its record among its constants.
+fn is_own_agent(mut library: &File) -> bool {
+    const RECORD: &[u8] = b"suture-jvm\0";
+    let content = library.rewind().ok().and_then(|()| read(library)).unwrap_or_default();
+    content.windows(RECORD.len()).any(|bytes| bytes == RECORD)
+}
+
+/// Whether a path is that of the file from which an attachment has loaded Suture's agent.
+fn is_attached_agent(path: &str) -> bool {
+    path.contains(FILE_PREFIX) && path.trim_end_matches(" (deleted)").ends_with(AGENT_FILE)
 }
 
 /// Opens the file behind a descriptor of a process, if it is a regular one.

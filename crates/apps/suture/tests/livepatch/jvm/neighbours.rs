@@ -122,6 +122,53 @@ fn an_agent_that_changes_another_method_leaves_the_patch_in_force() {
 }
 
 #[test]
+fn a_wrapper_ends_the_protection_only_if_it_can_skip_the_fix() {
+    let wrapped = GATE.replace("«0|99»", "99").replace(
+        "{ return line.append",
+        r#"{ if (line.length() == 3) «line.trimToSize()|return "skipped"»; return line.append"#,
+    );
+    let (pair, wrappers) = (jars(GATE, 8), jars(&wrapped, 8));
+    pair.diff();
+    make_agents(&pair);
+    for (wrapper, answer, is_protected) in [(&wrappers.old, "shut", true), (&wrappers.new, "skipped", false)] {
+        let extract = r#"unzip -p "$0" app/Gate.class > Gate.class"#;
+        run(Command::new("sh").args(["-ec", extract]).arg(wrapper).current_dir(pair.directory()));
+        let mut target = start(INSTALLED, &pair.old, &[]);
+        assert_eq!(target.ask("ask"), "open");
+        done(&pair, &["apply"], &target);
+        attach_rewriter(&target, "Gate.class");
+        assert_eq!(target.ask("ask"), answer);
+        // The audit waits for the agent to read the classes, and a listing may not.
+        let audit = engine().audit(std::slice::from_ref(&pair.delta), &[], &[target.pid()]);
+        assert_eq!((audit.drift.is_empty(), target.is_protected()), (is_protected, is_protected), "{audit:?}");
+    }
+}
+
+#[test]
+fn an_audit_knows_other_agents_by_their_content() {
+    let pair = jars(GATE, 8);
+    pair.diff();
+    make_agents(&pair);
+    let script = r#"mv rewriter.jar suture-rewriter.jar; mv suture-agent.so renamed.so
+        echo 'int Agent_OnLoad(void) { return 0; }' | cc -shared -xc - -o suture-other.so; cp suture-other.so gone"#;
+    run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
+    let paths = ["renamed.so", "suture-other.so", "gone"].map(|name| pair.directory().join(name));
+    let [a, b, c] = paths.each_ref().map(|path| format!("-agentpath:{}", path.display()));
+    let target = start(INSTALLED, &pair.old, &[&a, &b, &c, "-javaagent:suture-rewriter.jar"]);
+    fs::remove_file(&paths[2]).unwrap();
+    let listed = engine().audit(&[], &[], &[target.pid()]).unchecked;
+    for (agent, is_other) in [
+        ("/renamed.so", false),
+        ("/suture-other.so", true),
+        ("/gone (deleted)", true),
+        (":suture-rewriter.jar", true),
+    ] {
+        let words = format!("{agent} may have changed classes");
+        assert_eq!(listed.iter().any(|line| line.contains(&words)), is_other, "{agent} in {listed:?}");
+    }
+}
+
+#[test]
 fn a_class_that_another_agent_rewrites_before_the_patch_is_no_success() {
     let pair = jars(GATE, 8);
     pair.diff();
