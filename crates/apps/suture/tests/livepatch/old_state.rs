@@ -89,3 +89,54 @@ fn only_a_hook_after_the_switch_repairs_with_a_changed_function() {
         assert_eq!(target.ask(""), limit);
     }
 }
+
+#[test]
+fn a_suspended_coroutine_leaves_the_process_unprotected() {
+    for (kind, exit, answer) in [("INLINE", 6, "old"), ("NAMED", 6, "old"), ("CONTEXTS", 6, "old"), ("ESCAPE", 0, "new")] {
+        let pair = Pair::build("c/coroutines.c", &format!("gcc -O2 -fcf-protection=none -D{kind}"));
+        pair.diff();
+        let mut target = pair.start();
+        assert_eq!(target.ask(""), "old");
+        let applied = pair.operate(&["apply"], &target, &LONG);
+        assert_eq!(applied.exit, Some(exit), "{kind}: {applied:?}");
+        assert_eq!(applied.json.to_string().contains("suspended in a coroutine"), exit == 6, "{applied:?}");
+        assert_eq!(target.ask(""), answer, "{kind}");
+    }
+}
+
+#[test]
+fn an_inlined_lock_in_an_object_is_released_by_the_version_that_took_it() {
+    let pair = Pair::build("c/member_lock.c", "gcc -O2");
+    pair.diff();
+    let mut target = pair.start();
+    for (verb, held) in [("apply", "1 0"), ("revert", "0 1")] {
+        assert_eq!(target.ask(""), held);
+        assert_eq!(pair.operate(&[verb], &target, &["--deadline", "200ms"]).code(), "busy");
+        assert_eq!(target.ask(""), "0 0");
+        assert_eq!(pair.operate(&[verb], &target, &LONG).exit, Some(0));
+    }
+    let in_main = |options| Pair::build("c/member_lock.c", &format!("gcc -DIN_MAIN {options}"));
+    for options in ["-O2", "-O2 -DCOMPARING"] {
+        assert_eq!(codes(&in_main(options).try_diff(&[])), ["never-returns begin"], "{options}");
+    }
+    in_main("-O2 -DCOUNTER").diff();
+}
+
+#[test]
+fn the_code_before_the_first_await_of_main_is_startup_code() {
+    for (more, exit, answer) in [("", 6, "9001 102"), ("--cfg repeated", 0, "101 102")] {
+        let options = format!("-O -C codegen-units=1 --check-cfg cfg(repeated) {more}");
+        let pair = Pair::build_rust("rust/async_main.rs", &options);
+        if exit == 6 {
+            lists_the_stale(&pair, 1);
+        } else {
+            pair.diff();
+        }
+        let mut target = pair.start();
+        assert_eq!(target.ask(""), "9001 9002");
+        assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(exit));
+        // The request that was waiting for its line began before the patch.
+        target.ask("");
+        assert_eq!(target.ask(""), answer);
+    }
+}

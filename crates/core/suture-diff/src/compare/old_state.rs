@@ -6,6 +6,7 @@
 
 mod callbacks;
 mod coupled;
+mod first_poll;
 mod graph;
 mod index;
 mod kept;
@@ -89,7 +90,7 @@ pub(super) fn compare(
         }));
         found.already_run.extend(stale.map(|stale| AlreadyRun { function: old.name(id), why: stale.why }));
     }
-    let suspending = old.index().above(old.users_of(&library::switches_stacks), &|_| true);
+    let suspending = old.index().above(suspenders(&old), &|_| true);
     found.already_run.extend(edits.iter().filter(|edit| suspending.contains(&edit.old.function)).map(
         |edit| AlreadyRun {
             function: old.name(edit.old.function),
@@ -117,6 +118,18 @@ pub(super) fn compare(
     }
     changed.sort_by_key(|(_, id, _)| *id);
     changed.dedup_by_key(|(_, id, _)| *id);
+    found
+}
+
+/// The functions that leave their stack for that of another coroutine.
+fn suspenders(program: &Program<'_, '_>) -> Vec<EntityId> {
+    let mut found = program.users_of(&library::switches_stacks);
+    found.extend(&program.index().stack_switchers);
+    // Without a second stack, `setcontext` is a `longjmp`.
+    let jumping = program.users_of(&|name| name == "setcontext");
+    if !jumping.is_empty() && !program.users_of(&|name| name == "makecontext").is_empty() {
+        found.extend(jumping);
+    }
     found
 }
 

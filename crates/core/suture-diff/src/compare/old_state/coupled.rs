@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::Mnemonic;
+use iced_x86::{Instruction, InstructionInfoFactory, Mnemonic, OpKind, UsedRegister};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::library;
 use super::outputs::{Constant, Version};
 use super::program::{Program, Wait};
 use super::results::Change;
-use super::values::{Place, Source, Store};
+use super::values::{Source, Store, THREAD};
 use crate::data;
+use crate::dataflow::writes;
 use crate::side::EntityId;
 
 /// The work that one version of a function does and another function may rely on.
@@ -25,7 +26,7 @@ struct Duties {
 }
 
 impl Duties {
-    fn of(version: Version<'_, '_>, spinlocks: &BTreeSet<Place>) -> Self {
+    fn of(version: Version<'_, '_>, spinlocks: &BTreeSet<Constant>) -> Self {
         let Version { program, function, .. } = version;
         let (values, mut duties, mut locks) = (program.values(function), Self::default(), Vec::new());
         for (site, call) in &values.calls {
@@ -35,8 +36,8 @@ impl Duties {
                 takes.map(|takes| (takes, version.callee(*site), version.passed(&call.arguments[..1]))),
             );
         }
-        for (place, takes) in lock_words(version).into_iter().filter(|(place, _)| spinlocks.contains(place)) {
-            locks.push((takes, String::new(), [Constant::Plain(Source::Address(place))].into()));
+        for (word, takes) in lock_words(version).into_iter().filter(|(word, _)| spinlocks.contains(word)) {
+            locks.push((takes, String::new(), [word].into()));
         }
         let unpaired = locks.iter().filter(|(takes, _, lock)| {
             !locks.iter().any(|(other, _, same)| {
@@ -55,18 +56,53 @@ impl Duties {
     }
 }
 
-/// The variables that a function exchanges in a loop (`true`) or clears (`false`), as the users of a spinlock do.
-fn lock_words(version: Version<'_, '_>) -> Vec<(Place, bool)> {
+/// The variables and members that a function exchanges in a loop (`true`) or clears (`false`), as the users of a spinlock do.
+fn lock_words(version: Version<'_, '_>) -> Vec<(Constant, bool)> {
     let Version { program, function, .. } = version;
     let (graph, values) = (program.graph(function), program.values(function));
     let word = |store: &Store| {
         let takes =
             matches!(graph.code[store.site].mnemonic(), Mnemonic::Xchg | Mnemonic::Cmpxchg | Mnemonic::Bts)
                 && program.loops(function).iter().any(|sites| sites.contains(&store.site));
-        let place = version.old_place(store.places().next()?)?;
-        (takes || store.value.contains(&Source::Number(0))).then_some((place, takes))
+        if let Some(place) = store.places().next() {
+            let word = Constant::Plain(Source::Address(version.old_place(place)?));
+            return (takes || store.value.contains(&Source::Number(0))).then_some((word, takes));
+        }
+        // A counter or a list is exchanged in a loop too, but for a computed value.
+        let is_flag = store.value.contains(&Source::Number(takes.into()))
+            && (!takes || is_set_to_one(&graph.code[..=store.site]));
+        is_flag.then(|| Some((member(version, store)?, takes)))?
     };
     values.stores.iter().filter_map(word).collect()
+}
+
+/// Whether the last instruction exchanges with a register that holds the constant 1.
+fn is_set_to_one(code: &[Instruction]) -> bool {
+    let Some((exchange, before)) = code.split_last() else { return false };
+    let (mut factory, mut register) = (InstructionInfoFactory::new(), exchange.op1_register().full_register());
+    for instruction in before.iter().rev() {
+        let is_written = |used: &UsedRegister| used.register().full_register() == register && writes(used.access());
+        if !factory.info(instruction).used_registers().iter().any(is_written) {
+            continue;
+        }
+        match (instruction.mnemonic(), instruction.op1_kind()) {
+            (Mnemonic::Mov, OpKind::Register) => register = instruction.op1_register().full_register(),
+            (Mnemonic::Mov, _) => return instruction.try_immediate(1).is_ok_and(|value| value == 1),
+            _ => return false,
+        }
+    }
+    false
+}
+
+/// Names the member that a store writes by the type of its pointer, which is a parameter or a variable.
+fn member(Version { program, function, .. }: Version<'_, '_>, store: &Store) -> Option<Constant> {
+    let (debug, address) = (program.debug?, |id| program.side.entity(id).address);
+    let pointer = match store.base[..] {
+        [Source::Argument(number)] => *debug.signature_at(address(function)).ok()??.parameters.get(number)?,
+        [Source::Content((id, 0))] if id != THREAD => debug.variable_at(address(id)).ok()??.type_id,
+        _ => None,
+    };
+    Some(Constant::Named(format!("{} {}", debug.type_name(pointer?).ok()?, store.offset)))
 }
 
 /// The callers to wait for, in the old build. Fails if a lock changes and no caller can be waited for.
@@ -76,7 +112,7 @@ pub(super) fn callers(
     lasts: &dyn Fn(EntityId) -> bool,
 ) -> Result<BTreeSet<EntityId>, Refusal> {
     let words = changes.iter().flat_map(|change| [change.old, change.new]).flat_map(lock_words);
-    let spinlocks = words.filter_map(|(place, takes)| takes.then_some(place)).collect();
+    let spinlocks = words.filter_map(|(word, takes)| takes.then_some(word)).collect();
     let duties: Vec<_> = changes
         .iter()
         .map(|change| {

@@ -113,7 +113,7 @@ impl<'d> Graph<'d> {
         self.code.binary_search_by_key(&address, Instruction::ip).ok()
     }
 
-    /// The targets of an indirect jump, if it uses a table of addresses or of distances.
+    /// The targets of an indirect jump in the order of its table, if it uses one of addresses or of distances.
     fn cases(&self, side: &Side<'_, '_>, position: Site) -> Vec<Site> {
         let (jump, before) = (&self.code[position], &self.code[position.saturating_sub(1)]);
         let read = |table: u64, width: u64| -> Vec<Site> {
@@ -129,7 +129,8 @@ impl<'d> Graph<'d> {
                     )
                 })
             };
-            (0..count).map_while(case).collect::<BTreeSet<_>>().into_iter().collect()
+            let mut seen = BTreeSet::new();
+            (0..count).map_while(case).filter(|site| seen.insert(*site)).collect()
         };
         if let Some(indexed) = [jump, before].into_iter().find(|one| one.memory_index_scale() == 8) {
             return read(indexed.memory_displacement64(), 8);

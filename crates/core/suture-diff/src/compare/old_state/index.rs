@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
+use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
 use suture_elf::relocations::kind;
 use suture_elf::{BuildKind, Slot};
 
@@ -25,6 +25,8 @@ pub(super) struct Index<'d> {
     backward: Vec<(EntityId, EntityId)>,
     /// Imported names, each with a function that uses it.
     pub(super) imports: Vec<(&'d str, EntityId)>,
+    /// The functions that switch to another stack with their own instructions.
+    pub(super) stack_switchers: Vec<EntityId>,
     /// The addresses of the pointers to each function in data.
     pointers: HashMap<EntityId, Vec<u64>>,
 }
@@ -32,13 +34,19 @@ pub(super) struct Index<'d> {
 impl<'d> Index<'d> {
     pub(super) fn new(side: &Side<'_, 'd>) -> Self {
         let (mut forward, mut imports, mut known) = (Vec::new(), Vec::new(), HashMap::new());
-        let mut instruction = Instruction::default();
+        let (mut instruction, mut stack_switchers) = (Instruction::default(), Vec::new());
         for (id, entity) in (0..).zip(&side.entities).filter(|(_, entity)| entity.kind != EntityKind::Object)
         {
             let (bytes, function) = (side.bytes(id).unwrap_or_default(), side.whole(id));
             let mut decoder = Decoder::with_ip(64, bytes, entity.address, DecoderOptions::NONE);
+            let mut has_saved_stack = false;
             while decoder.can_decode() {
                 decoder.decode_out(&mut instruction);
+                if has_saved_stack && loads_other_stack(&instruction) {
+                    stack_switchers.push(function);
+                }
+                has_saved_stack =
+                    instruction.op1_register() == Register::RSP && instruction.mnemonic() == Mnemonic::Mov;
                 for address in [operand_address(side, &instruction), immediate_address(side, &instruction)] {
                     let Some(address) = address else { continue };
                     if address.wrapping_sub(entity.address) < entity.size {
@@ -56,7 +64,7 @@ impl<'d> Index<'d> {
         forward.dedup();
         let mut backward: Vec<_> = forward.iter().map(|(from, to)| (*to, *from)).collect();
         backward.sort_unstable();
-        Self { forward, backward, imports, pointers: pointers(side) }
+        Self { forward, backward, imports, stack_switchers, pointers: pointers(side) }
     }
 
     /// The functions that refer to a function or an object.
@@ -95,6 +103,14 @@ impl<'d> Index<'d> {
     ) -> BTreeSet<EntityId> {
         closure(&self.backward, functions, passes)
     }
+}
+
+/// Whether it loads the stack pointer from outside the frame. Compilers restore it only from the frame, after an `alloca`.
+fn loads_other_stack(instruction: &Instruction) -> bool {
+    const FRAME_BASES: [Register; 3] = [Register::RSP, Register::RBP, Register::RBX];
+    (instruction.mnemonic(), instruction.op0_register(), instruction.op1_kind())
+        == (Mnemonic::Mov, Register::RSP, OpKind::Memory)
+        && !FRAME_BASES.contains(&instruction.memory_base())
 }
 
 fn neighbours(edges: &[(EntityId, EntityId)], id: EntityId) -> impl Iterator<Item = EntityId> + '_ {

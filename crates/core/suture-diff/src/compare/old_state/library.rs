@@ -43,15 +43,12 @@ pub(super) fn reads_input(name: &str) -> bool {
 
 /// Whether it suspends a coroutine that has a stack of its own.
 pub(super) fn switches_stacks(name: &str) -> bool {
-    matches!(
-        name,
-        "swapcontext"
-            | "jump_fcontext"
-            | "ontop_fcontext"
-            | "co_switch"
-            | "coctx_swap"
-            | "qemu_coroutine_switch"
-    )
+    // Boost.Context and brpc end their names alike, and so do glibc and libucontext.
+    ["jump_fcontext", "ontop_fcontext", "swapcontext"].iter().any(|end| name.ends_with(end))
+        || matches!(
+            name,
+            "co_switch" | "coctx_swap" | "acosw" | "_mco_switch" | "swap_registers" | "qemu_coroutine_switch"
+        )
 }
 
 pub(super) fn opens_file(name: &str) -> bool {

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use suture_elf::Slot;
 
+use super::first_poll;
 use super::graph::Site;
 use super::index::Target;
 use super::lazy::{self, Region};
@@ -44,13 +45,14 @@ pub(super) struct Phases<'a, 'd> {
     first: Vec<EntityId>,
     known: Memo<(EntityId, Paths), Option<Phase>>,
     regions: Memo<EntityId, Rc<[Region]>>,
+    first_polls: Memo<EntityId, Rc<BTreeSet<Site>>>,
     once: std::cell::OnceCell<BTreeSet<EntityId>>,
 }
 
 impl<'a, 'd> Phases<'a, 'd> {
     pub(super) fn new(program: &'a Program<'a, 'd>, is_live: &'a dyn Fn(EntityId) -> bool) -> Self {
         let (first, once) = (first_functions(program.side), std::cell::OnceCell::new());
-        Self { program, is_live, first, known: Memo::new(), regions: Memo::new(), once }
+        Self { program, is_live, first, known: Memo::new(), regions: Memo::new(), first_polls: Memo::new(), once }
     }
 
     /// The phase of a function, if it runs early.
@@ -241,8 +243,9 @@ impl<'a, 'd> Phases<'a, 'd> {
     }
 
     fn of_site(&self, function: EntityId, site: Site, paths: Paths, depth: u32) -> Option<Phase> {
-        let inherited =
-            self.of_function(function, paths, depth).and_then(|phase| self.within(function, site, phase));
+        let entered = self.of_function(function, paths, depth);
+        let entered = entered.or_else(|| self.is_in_first_poll(function, site).then_some(Phase::Main));
+        let inherited = entered.and_then(|phase| self.within(function, site, phase));
         if inherited.is_some() || paths == Paths::Any && depth > LAZY_DEPTH_MAX {
             return inherited;
         }
@@ -253,6 +256,13 @@ impl<'a, 'd> Phases<'a, 'd> {
         };
         // The code under a guard may be the loop that serves.
         self.regions(function).iter().any(guards).then(|| self.within(function, site, Phase::FirstUse))?
+    }
+
+    fn is_in_first_poll(&self, function: EntityId, site: Site) -> bool {
+        let (program, Some(&main)) = (self.program, self.first.get(1)) else { return false };
+        let find = || Rc::new(first_poll::sites(program, main, function));
+        program.side.entity(function).name.contains("4main")
+            && self.first_polls.get(function, find).contains(&site)
     }
 
     /// The phase of an instruction of a function that is entered in `phase`.
