@@ -384,7 +384,9 @@ fn poke(target: &TargetProcess, writes: &[Write]) -> Input {
 /// Reads the patch sites back and verifies that they match the outcome.
 fn verified(target: &TargetProcess, image: &PatchImage, outcome: Outcome) -> Outcome {
     let was_written = image.head.state != ImageState::Installed && matches!(outcome.end, End::Done);
-    if !was_written || target.is_settled(image) || proc::has_exited(target.pid) {
+    // A base patch has only registered its frames. Its dependents own the sites that they share with it.
+    let is_base = outcome.attempts == 0 && !plan::dependents(target, image).is_empty();
+    if !was_written || is_base || target.is_settled(image) || proc::has_exited(target.pid) {
         return outcome;
     }
     let end = End::Failed(Fault::Overwritten);

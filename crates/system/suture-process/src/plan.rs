@@ -188,7 +188,7 @@ fn one_patch(target: &TargetProcess, id: &str) -> Result<(), Refusal> {
 }
 
 /// The patches that depend on this one, newest first.
-fn dependents<'p>(target: &'p TargetProcess, image: &PatchImage) -> Vec<&'p PatchImage> {
+pub(crate) fn dependents<'p>(target: &'p TargetProcess, image: &PatchImage) -> Vec<&'p PatchImage> {
     let here = target.applied().filter(|other| other.record.bias == image.record.bias);
     let mut dependents: Vec<&PatchImage> =
         here.filter(|other| other.record.on.contains(&image.record.id)).collect();

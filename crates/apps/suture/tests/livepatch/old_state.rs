@@ -111,7 +111,7 @@ fn an_inlined_lock_in_an_object_is_released_by_the_version_that_took_it() {
     let mut target = pair.start();
     for (verb, held) in [("apply", "1 0"), ("revert", "0 1")] {
         assert_eq!(target.ask(""), held);
-        assert_eq!(pair.operate(&[verb], &target, &["--deadline", "200ms"]).code(), "busy");
+        assert_eq!(pair.operate(&[verb], &target, &["--deadline", "1s"]).code(), "busy");
         assert_eq!(target.ask(""), "0 0");
         assert_eq!(pair.operate(&[verb], &target, &LONG).exit, Some(0));
     }

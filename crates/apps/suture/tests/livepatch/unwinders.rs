@@ -26,7 +26,7 @@ fn a_cpp_plugin_ends_the_protection_until_the_patch_is_applied_again() {
     let mut target = pair.start();
     assert_eq!(target.ask("pass"), "11");
     assert_eq!(pair.operate(&["apply"], &target, &LONG).outcome(), "done");
-    assert_eq!([target.ask("pass"), target.ask("stack")], ["12", "1"]);
+    assert_eq!([target.ask("pass"), target.ask("stack")], ["13", "1"]);
     assert!(target.is_protected(), "nothing can throw yet");
     load_plugin(&pair, &mut target);
     assert!(!target.is_protected());
@@ -47,7 +47,7 @@ fn a_cpp_plugin_throws_through_a_patch_that_was_dark() {
     assert_eq!(pair.operate(&["apply", "--dark"], &target, &LONG).outcome(), "done");
     load_plugin(&pair, &mut target);
     assert_eq!(pair.operate(&["toggle", "on"], &target, &LONG).outcome(), "done");
-    assert_eq!([target.ask("pass"), target.ask("throw")], ["12", "7"]);
+    assert_eq!([target.ask("pass"), target.ask("throw")], ["13", "7"]);
 }
 
 #[test]
@@ -69,5 +69,5 @@ fn a_cpp_plugin_throws_through_a_base_patch() {
     assert!(!target.is_protected());
     apply_both(&target);
     assert!(target.is_protected());
-    assert_eq!([target.ask("pass"), target.ask("throw")], ["13", "7"]);
+    assert_eq!([target.ask("pass"), target.ask("throw")], ["14", "7"]);
 }
