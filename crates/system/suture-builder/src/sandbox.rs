@@ -4,6 +4,7 @@
 //! toolchains under `/root`, and the command then runs as [`BUILD_USER`].
 
 pub(crate) mod files;
+pub(crate) mod installer;
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -24,6 +25,8 @@ const SYSTEM: &str = "/usr /bin /sbin /lib /lib32 /lib64 /sys/devices/system/cpu
 const RESERVED: &str = "/bin /sbin /lib /lib32 /lib64 /etc /dev /proc /sys /usr/bin /usr/sbin /usr/lib /usr/lib32 \
     /usr/lib64 /usr/local/lib /usr/local/lib64";
 pub(crate) const SYSTEM_PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
+/// Where the host's programs see another system, until they have changed the user and entered it.
+pub(crate) const SYSTEM_PLACE: &str = "/system";
 
 /// Closes inherited descriptors, limits each file to 16 GiB, and passes the filter `$0` as descriptor 3.
 const LAUNCH: &str = r#"for fd in /proc/self/fd/*; do fd=${fd##*/}; [ "$fd" -le 2 ] || eval "exec $fd>&-"; done
@@ -59,12 +62,24 @@ pub(crate) enum Mount {
     Devices,
 }
 
+/// Whose programs a sandbox runs, and as which user.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// The host's, as the build user.
+    Host,
+    /// Those of a build root, as the build user. They are untrusted, so none of them changes the user.
+    Root,
+    /// The host's, as the root of [`installer`].
+    Installer,
+}
+
 /// All files and variables that a command gets.
 #[derive(Debug, Clone)]
 pub(crate) struct Sandbox {
     /// In this order, a directory comes before its entries.
     mounts: BTreeMap<PathBuf, Mount>,
     variables: BTreeMap<OsString, OsString>,
+    kind: Kind,
 }
 
 /// The user to which a sandbox changes. An ordinary user has none, also as root of an own user namespace.
@@ -105,6 +120,7 @@ impl Sandbox {
         Self {
             mounts: mounts.map(|(path, mount)| (path.into(), mount)).collect(),
             variables: [("PATH".into(), SYSTEM_PATH.into())].into(),
+            kind: Kind::Host,
         }
     }
 
@@ -126,8 +142,19 @@ impl Sandbox {
 
     /// A sandbox with the system in a directory, read-only.
     pub(crate) fn of_root(root: &Path) -> Self {
-        let mut sandbox = Self::empty();
-        sandbox.mounts.insert("/".into(), Mount::ReadOnly(root.to_owned()));
+        let mut sandbox = Self { kind: Kind::Root, ..Self::empty() };
+        let system = [("/".into(), Mount::ReadOnly(root.to_owned()))];
+        // An install script may have put a link in the place of a mount point.
+        for (path, mount) in std::mem::replace(&mut sandbox.mounts, system.into()) {
+            sandbox.mount(path, mount);
+        }
+        sandbox
+    }
+
+    /// A sandbox whose command is root over the system in a directory, at [`SYSTEM_PLACE`]. Only root can make one.
+    pub(crate) fn of_installer(root: &Path) -> Self {
+        let mut sandbox = Self { kind: Kind::Installer, ..Self::of_host() };
+        sandbox.mount(SYSTEM_PLACE, Mount::Writable(root.to_owned()));
         sandbox
     }
 
@@ -224,22 +251,47 @@ impl Sandbox {
             "--cap-drop",
             "ALL",
         ]);
-        self.add_mounts(&mut command)?;
-        let init = ["/bin/sh", "-c", INIT, "sh"];
-        if let Some(id) = build_user() {
-            command.args(["--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID", "--cap-add", "CAP_SETPCAP"]);
-            command.args(init).args(["setpriv", &format!("--reuid={id}"), &format!("--regid={id}")]);
-            command.args(["--clear-groups", "--inh-caps=-all", "--bounding-set=-all"]);
-        } else {
-            command.arg("--unshare-user").args(init);
-        }
+        self.enter(&mut command)?;
         // The variables are set only after the change of user.
         let variables = self.variables.iter().map(|(name, value)| [&**name, value].join(OsStr::new("=")));
         command.args(["env", "-i"]).args(variables).args(["/bin/sh", "-c", script]);
         Ok(command)
     }
 
-    fn add_mounts(&self, bwrap: &mut Command) -> io::Result<()> {
+    /// Adds the mounts, and the programs that give up root's privileges.
+    fn enter(&self, bwrap: &mut Command) -> io::Result<()> {
+        let init = ["/bin/sh", "-c", INIT, "sh"];
+        let Some(id) = build_user() else {
+            self.add_mounts(bwrap, "/")?;
+            bwrap.arg("--unshare-user").args(init);
+            return Ok(());
+        };
+        if self.kind == Kind::Root {
+            Self::of_host().add_mounts(bwrap, "/")?;
+        }
+        self.add_mounts(bwrap, if self.kind == Kind::Root { SYSTEM_PLACE } else { "/" })?;
+        bwrap.args(["--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID", "--cap-add", "CAP_SETPCAP"]);
+        match self.kind {
+            Kind::Host => bwrap
+                .args(init)
+                .args(["setpriv", &format!("--reuid={id}"), &format!("--regid={id}")])
+                .args(["--clear-groups", "--inh-caps=-all", "--bounding-set=-all"]),
+            Kind::Root => bwrap
+                .args(["--cap-add", "CAP_SYS_CHROOT"])
+                .args(init)
+                .args(["setpriv", "--inh-caps=-all", "unshare", &format!("--root={SYSTEM_PLACE}")])
+                .args([format!("--setuid={id}"), format!("--setgid={id}")]),
+            // Some kernels let only an administrator make a user namespace.
+            Kind::Installer => bwrap
+                .args(["--cap-add", "CAP_SYS_ADMIN"])
+                .args(init)
+                .args(["bash", "--norc", "-c", installer::ENTER, &installer::id_map()]),
+        };
+        Ok(())
+    }
+
+    fn add_mounts(&self, bwrap: &mut Command, top: &str) -> io::Result<()> {
+        let below_top = |path: &Path| Path::new(top).join(path.strip_prefix("/").unwrap_or(path));
         for (place, mount) in &self.mounts {
             let parent = place.parent().unwrap_or(place);
             if let Some((above, Mount::Writable(_), _)) = self.mount_of(parent) {
@@ -251,7 +303,7 @@ impl Sandbox {
                 )));
             }
             // Without this, bubblewrap makes directories that only root can enter.
-            bwrap.arg("--dir").arg(parent);
+            bwrap.arg("--dir").arg(below_top(parent));
             match mount {
                 Mount::ReadOnly(source) => bwrap.arg("--ro-bind").arg(source),
                 Mount::Writable(source) => bwrap.arg("--bind").arg(source),
@@ -260,7 +312,7 @@ impl Sandbox {
                 Mount::Processes => bwrap.arg("--proc"),
                 Mount::Devices => bwrap.arg("--dev"),
             }
-            .arg(place);
+            .arg(below_top(place));
         }
         Ok(())
     }

@@ -152,7 +152,7 @@ impl PackageError {
             Self::ToolMissing { name } if name == "javac" => "run `apt-get install default-jdk-headless`",
             Self::NotRoot => "run it with sudo; nothing is installed in the system itself",
             Self::UnknownDistribution => "build from source with --source, --run and --artifact",
-            Self::ToolMissing { .. } => "run `apt-get install mmdebstrap dpkg-dev`",
+            Self::ToolMissing { .. } => "run `apt-get install dpkg-dev`",
             Self::NoNetwork { .. } => {
                 "check that `apt-get update` works, or make the delta on another machine with --package NAME=VERSION"
             }

@@ -2,11 +2,13 @@
 
 mod apt;
 mod archives;
+mod base;
 mod buildinfo;
 mod changelog;
 mod control;
 mod coverage;
 mod database;
+mod dpkg;
 mod offers;
 mod owners;
 mod quilt;
@@ -105,12 +107,12 @@ impl Distribution for Debian {
             return Ok(());
         }
         let root = Root::take(cache, &format!("sources-{}", package.source))?;
-        apt::install_lists(&root)?;
+        root.clear().map_err(BuildError::doing("preparing the search for the sources"))?;
         let fetched = missing
             .into_iter()
             .rev()
             .try_for_each(|package| source::fetch(watch, &root, package, origins).map(drop));
-        let _ = tree::remove(root.directory());
+        let _ = root.remove();
         fetched
     }
 
@@ -157,12 +159,12 @@ impl Distribution for Debian {
             && let Err(error) = fill(watch, &root, package, record.as_deref(), origins, cache)
         {
             // Half a root is of no use, and may have filled the disk.
-            let _ = tree::remove(root.directory());
+            let _ = root.remove();
             return Err(error);
         }
         // An earlier version has made roots without it.
         if root.inside("usr/bin/fakeroot").symlink_metadata().is_err() {
-            apt::update(watch, &root, origins)?;
+            apt::update(watch, &root, origins, apt::Lists::All)?;
             apt::finish(watch, &root)?;
         }
         let directory = format!("{}-{}", package.source, upstream(&package.version));
@@ -286,9 +288,9 @@ fn fill(
     cache: &Path,
 ) -> Result<(), BuildError> {
     let failed = || BuildError::doing("making a build root");
-    apt::install_base(watch, root, cache)?;
+    base::install(watch, root, cache)?;
     let dsc = source::fetch(watch, root, package, origins)?;
-    apt::update(watch, root, origins)?;
+    apt::update(watch, root, origins, apt::Lists::All)?;
     if let Some(record) = record {
         fs::write(root.own(RECORD), record).map_err(failed())?;
         fs::write(root.own("offered"), offered(origins)).map_err(failed())?;

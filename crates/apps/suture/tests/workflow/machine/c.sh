@@ -26,7 +26,7 @@ END
 # Usage: c_daemon FILE ANSWER
 c_daemon() { c_source "$2" | cc -O2 -o "$1" -x c -; }
 
-# Usage: c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
+# Usage: [FIELD='Build-Depends: a'] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
 # The upstream source answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
 c_package() {
   local tree=$WORK/$1/cserver-1.0 patch
@@ -40,8 +40,8 @@ c_package() {
   fi
   echo '3.0 (quilt)' > "$tree/debian/source/format"
   changelog cserver "$1" "$3" > "$tree/debian/changelog"
-  printf '%s\n' 'Source: cserver' 'Section: net' 'Priority: optional' "Maintainer: $MAINTAINER" 'Rules-Requires-Root: no' '' \
-    'Package: cserver' 'Architecture: any' 'Description: test daemon' > "$tree/debian/control"
+  printf '%s\n' 'Source: cserver' 'Section: net' 'Priority: optional' "Maintainer: $MAINTAINER" 'Rules-Requires-Root: no' \
+    ${FIELD:+"$FIELD"} '' 'Package: cserver' 'Architecture: any' 'Description: test daemon' > "$tree/debian/control"
   install /dev/stdin "$tree/debian/rules" << 'END'
 #!/usr/bin/make -f
 build build-arch:
@@ -60,20 +60,17 @@ END
   rm -r "$tree"
 }
 
-# Puts a base system for build roots into Suture's cache. mmdebstrap would need a network and a minute, so this one
+# Puts a base system for build roots into Suture's cache. A real one would need a network and a minute, so this one
 # has the files of the real machine's packages.
 cache_base_system() {
   local base=$WORK/base package library
   local packages=(base-files bash binutils binutils-x86-64-linux-gnu coreutils 'cpp-[0-9]*' dash diffutils dpkg dpkg-dev findutils gcc
     'gcc-[0-9]*' grep gzip libc-bin libc6 libc6-dev libdpkg-perl 'libgcc-*' 'libperl5*' linux-libc-dev make mount patch perl-base 'perl-modules-*'
     fakeroot libfakeroot sed tar util-linux xz-utils)
-  mkdir -p /var/cache/suture/roots "$base"/{dev,proc,etc/apt/{preferences.d,sources.list.d}} \
-    "$base"/var/{cache/apt/archives/partial,lib/apt/lists/partial,lib/dpkg/{info,updates},log/apt}
+  mkdir -p /var/cache/suture/roots "$base"/{dev,etc,proc,var/lib/dpkg/{info,updates},var/log}
   mkdir -m 1777 "$base"/{tmp,var/tmp}
-  cp -a /dev/{null,urandom,zero} "$base/dev"
   cp -a /bin /lib /lib64 /sbin "$base"
   cp -a /etc/{dpkg,group,passwd} "$base/etc"
-  sed 'p; s/^deb /deb-src /' /etc/apt/sources.list.d/*.list > "$base/etc/apt/sources.list"
   mkdir -p "$base/usr/bin"
   ln -s fakeroot-sysv "$base/usr/bin/fakeroot"
   for package in build-essential fakeroot; do

@@ -1,14 +1,16 @@
 //! Installs packages into a build root.
 //!
-//! apt runs outside, with the root's own lists and status, and dpkg runs inside. So the system
-//! doesn't change, and the root needs no network.
+//! apt runs outside and fetches, with lists of its own and a copy of the root's status. It runs dpkg
+//! in a sandbox. So the system doesn't change, and install scripts have neither root's rights nor a network.
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::archives;
+use super::{archives, dpkg};
 use super::buildinfo::BuildInfo;
 use super::version::without_epoch;
 use crate::error::{BuildError, PackageError};
@@ -16,6 +18,7 @@ use crate::interrupt::Watch;
 use crate::package::distribution::{Origins, Package};
 use crate::package::root::Root;
 use crate::package::tool;
+use crate::sandbox::files;
 use crate::tree;
 
 /// The directory of the cache with downloaded packages.
@@ -29,7 +32,12 @@ const SETTINGS: &str = r#"#clear DPkg::Pre-Install-Pkgs;
 #clear APT::Install;
 #clear AptCli::Hooks;
 #clear APT::Default-Release;
+#clear APT::Architectures;
+APT::Architectures:: "amd64";
 DPkg::Options:: "--force-unsafe-io";
+DPkg::Chroot-Directory "/";
+DPkg::Install::Recursive "false";
+DPkg::Use-Pty "false";
 Dir::Bin::dpkg "/usr/bin/dpkg";
 Dir::Cache::pkgcache "pkgcache.bin";
 Dir::Cache::srcpkgcache "srcpkgcache.bin";
@@ -39,88 +47,62 @@ Acquire::Languages "none";
 Acquire::Retries "3";
 "#;
 
-/// Installs a base system with compilers into an empty root. The cache keeps it for other roots.
-pub(super) fn install_base(watch: &Watch, root: &Root, cache: &Path) -> Result<(), BuildError> {
-    let failed = || BuildError::doing("making a build root");
-    let codename = archives::codename().ok_or(PackageError::UnknownDistribution)?;
-    let base = Root::take(cache, &format!("base-{codename}"))?;
-    let [archive, unfinished, stanzas, lines] =
-        ["tar", "new.tar", "sources", "list"].map(|end| base.directory().with_extension(end));
-    if !archive.exists() {
-        let mut command = Command::new("mmdebstrap");
-        command
-            .args([
-                "--mode=root",
-                "--variant=buildd",
-                "--skip=cleanup/apt/lists",
-                "--dpkgopt=force-unsafe-io",
-                &codename,
-            ])
-            .arg(&unfinished);
-        let release = archives::Release::of_system(&codename)?;
-        for (path, text) in [stanzas, lines].iter().zip(archives::of_system(&release).map_err(failed())?) {
-            fs::write(path, &text).map_err(failed())?;
-            if !text.is_empty() {
-                command.arg(path);
-            }
-        }
-        if let Err(error) = tool::run(watch, &mut command) {
-            // It may have filled the disk, or not exist.
-            let _ = fs::remove_file(&unfinished);
-            return Err(error);
-        }
-        fs::rename(unfinished, &archive).map_err(failed())?;
+/// The copy of dpkg's database, within apt's directory and within the root.
+const STATUS: &str = "var/lib/dpkg/status";
+
+/// The lists that apt fetches. Those of binary packages are most of the download.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lists {
+    Sources,
+    All,
+}
+
+/// Gives apt the archives, keys and logins of the system. Lists from an earlier time stay.
+fn configure(root: &Root, sources: [(&str, String); 3], lists: Lists) -> io::Result<()> {
+    let top = root.apt();
+    tree::remove(&top.join("etc"))?;
+    for directory in [
+        "etc/apt/sources.list.d",
+        "etc/apt/preferences.d",
+        "var/lib/apt/lists/partial",
+        "var/cache/apt/archives/partial",
+        "var/lib/dpkg",
+        "var/log/apt",
+    ] {
+        fs::create_dir_all(top.join(directory))?;
     }
-    tree::remove(root.directory()).and_then(|()| fs::create_dir_all(root.own("sources"))).map_err(failed())?;
-    tool::run(watch, Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(root.directory()))?;
-    fs::write(root.own("apt.conf"), SETTINGS).map_err(failed())?;
-    fs::write(root.inside("etc/hosts"), "127.0.0.1 localhost\n::1 localhost\n").map_err(failed())?;
-    // Build dependencies must not start their services.
-    root.write_script("usr/sbin/policy-rc.d", "exit 101\n").map_err(failed())
+    for name in ["trusted.gpg", "trusted.gpg.d", "auth.conf", "auth.conf.d"] {
+        let shared = Path::new("/etc/apt").join(name);
+        if shared.exists() {
+            std::os::unix::fs::symlink(shared, top.join("etc/apt").join(name))?;
+        }
+    }
+    for (name, text) in sources {
+        fs::write(top.join("etc/apt/sources.list.d").join(name), text)?;
+    }
+    let has_packages = lists == Lists::All;
+    let settings = format!("{SETTINGS}Acquire::IndexTargets::deb::Packages::DefaultEnabled \"{has_packages}\";\n");
+    fs::write(top.join("apt.conf"), settings)?;
+    copy_status(root)
 }
 
-/// Gives an empty root only what apt needs to fetch sources. That takes no time.
-pub(super) fn install_lists(root: &Root) -> Result<(), BuildError> {
-    let codename = archives::codename().ok_or(PackageError::UnknownDistribution)?;
-    let release = archives::Release::of_system(&codename)?;
-    let install = || {
-        tree::remove(root.directory())?;
-        for directory in [
-            "etc/apt/sources.list.d",
-            "etc/apt/preferences.d",
-            "var/lib/apt/lists/partial",
-            "var/cache/apt/archives/partial",
-            "var/lib/dpkg",
-            "suture/sources",
-        ] {
-            fs::create_dir_all(root.inside(directory))?;
-        }
-        for shared in ["trusted.gpg", "trusted.gpg.d", "auth.conf", "auth.conf.d"]
-            .map(|name| Path::new("/etc/apt").join(name))
-            .iter()
-            .filter(|path| path.exists())
-        {
-            std::os::unix::fs::symlink(shared, root.inside(shared))?;
-        }
-        for (ending, text) in ["sources", "list"].into_iter().zip(archives::of_system(&release)?) {
-            fs::write(root.inside(format!("etc/apt/sources.list.d/system.{ending}")), text)?;
-        }
-        fs::write(root.inside("var/lib/dpkg/status"), "")?;
-        // The lists of binary packages are most of the download.
-        fs::write(
-            root.own("apt.conf"),
-            format!("{SETTINGS}Acquire::IndexTargets::deb::Packages::DefaultEnabled \"false\";\n"),
-        )
+fn copy_status(root: &Root) -> io::Result<()> {
+    let status = match root.read(STATUS) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        status => status?,
     };
-    install().map_err(BuildError::doing("preparing the search for the sources"))
+    fs::write(root.apt().join(STATUS), status)
 }
 
-/// Fetches the lists of all archives.
-pub(super) fn update(watch: &Watch, root: &Root, origins: Origins<'_>) -> Result<(), BuildError> {
-    let lines: String =
+/// Fetches the lists of all archives. It must precede every other use of apt for a root.
+pub(super) fn update(watch: &Watch, root: &Root, origins: Origins<'_>, lists: Lists) -> Result<(), BuildError> {
+    let failed = || BuildError::doing("preparing the search for packages");
+    let added: String =
         origins.archives.iter().map(|archive| archives::added(archive)).collect::<Result<_, _>>()?;
-    fs::write(root.inside("etc/apt/sources.list.d/added.list"), lines)
-        .map_err(BuildError::doing("adding archives"))?;
+    let codename = archives::codename().ok_or(PackageError::UnknownDistribution)?;
+    let [stanzas, lines] = archives::of_system(&archives::Release::of_system(&codename)?).map_err(failed())?;
+    let sources = [("system.sources", stanzas), ("system.list", lines), ("added.list", added)];
+    configure(root, sources, lists).map_err(failed())?;
     let updated = tool::attempt(
         watch,
         command("apt-get", root).args(["-qq", "-o", "APT::Update::Error-Mode=any", "update"]),
@@ -168,10 +150,7 @@ pub(super) fn install_recorded(
     let mut wanted = Vec::new();
     for (name, version) in &record.dependencies {
         if let Some(file) = directory.and_then(|directory| find_deb(directory, name, Some(version))) {
-            // dpkg sees only files in the root.
-            let copy = root.temporary().join(format!("{name}.deb"));
-            fs::copy(&file, &copy).map_err(|error| BuildError::input("package", &file, error))?;
-            wanted.push(copy);
+            wanted.push(offer(root, name, &file).map_err(|error| BuildError::input("package", &file, error))?);
         } else if available.contains(&**name) {
             wanted.push(name.into());
         }
@@ -190,7 +169,7 @@ pub(super) fn substitutes(root: &Root, record: &BuildInfo) -> Vec<String> {
     missing
 }
 
-/// Installs `fakeroot`, and a compiler cache if the archives have one, and removes the downloaded packages.
+/// Installs `fakeroot`, and a compiler cache if the archives have one, and removes all downloads.
 pub(super) fn finish(watch: &Watch, root: &Root) -> Result<(), BuildError> {
     install(watch, root, &["--no-remove", "install", "fakeroot"], &[])?;
     match install(watch, root, &["--no-remove", "install", "ccache"], &[]) {
@@ -199,7 +178,7 @@ pub(super) fn finish(watch: &Watch, root: &Root) -> Result<(), BuildError> {
         }
         installed => installed?,
     }
-    tool::run(watch, command("apt-get", root).arg("clean")).map(drop)
+    tree::remove(&root.apt()).map_err(BuildError::doing("removing the downloaded packages"))
 }
 
 /// Fetches a binary package: from the directory of `origins`, or else from the system's archives.
@@ -249,18 +228,19 @@ pub(super) fn install_exactly(
     let is_loose = |package: &&String| !package.contains('=') && exact().all(|(name, _)| name != *package);
     let mut wanted: Vec<PathBuf> = packages.iter().filter(is_loose).map(PathBuf::from).collect();
     for (name, version) in exact() {
-        let copy = root.temporary().join(format!("{name}.deb"));
-        let is_copied =
-            at_hand(name, Some(version), origins).is_some_and(|file| fs::copy(file, &copy).is_ok());
-        wanted.push(if is_copied { copy } else { format!("{name}={version}").into() });
+        let copy = at_hand(name, Some(version), origins).and_then(|file| offer(root, name, &file).ok());
+        wanted.push(copy.unwrap_or_else(|| format!("{name}={version}").into()));
     }
-    // The scripts of a service signal its processes, and must find none of this machine.
-    let mut apart = Command::new("unshare");
-    apart
-        .args(["--mount", "--pid", "--fork", "--kill-child"])
-        .arg(format!("--mount-proc={}", root.inside("proc").display()));
-    apart.arg("apt-get").args(command("apt-get", root).get_args());
-    install_by(watch, apart, &["install"], &wanted)
+    install(watch, root, &["install"], &wanted)
+}
+
+/// Copies a package to where dpkg sees it.
+fn offer(root: &Root, name: &str, file: &Path) -> io::Result<PathBuf> {
+    let directory = root.apt().join(dpkg::PACKAGES).join("local");
+    let copy = directory.join(format!("{name}.deb"));
+    files::directory(&directory, 0o755)?;
+    fs::copy(file, &copy)?;
+    fs::set_permissions(&copy, fs::Permissions::from_mode(0o644)).map(|()| copy)
 }
 
 /// The file of a package in a directory. Archives leave the epoch out of its name, and apt doesn't.
@@ -294,27 +274,19 @@ pub(in crate::package) fn candidate(watch: &Watch, package: &Package) -> Result<
 }
 
 fn prefer(root: &Root, pins: &str) -> Result<(), BuildError> {
-    fs::write(root.inside("etc/apt/preferences.d/suture"), pins)
+    fs::write(root.apt().join("etc/apt/preferences.d/suture"), pins)
         .map_err(BuildError::doing("choosing versions"))
 }
 
-fn install(watch: &Watch, root: &Root, verb: &[&str], packages: &[PathBuf]) -> Result<(), BuildError> {
-    install_by(watch, command("apt-get", root), verb, packages)
-}
-
-fn install_by(
-    watch: &Watch,
-    mut command: Command,
-    verb: &[&str],
-    packages: &[PathBuf],
-) -> Result<(), BuildError> {
-    command
-        .env("DEBIAN_FRONTEND", "noninteractive")
-        .env_remove("TMPDIR")
-        .args(["-q", "--yes", "--allow-downgrades"])
-        .args(verb)
-        .args(packages);
-    Ok(tool::attempt(watch, &mut command)?.map(drop).map_err(|said| PackageError::NoDependencies { said })?)
+pub(super) fn install(watch: &Watch, root: &Root, verb: &[&str], packages: &[PathBuf]) -> Result<(), BuildError> {
+    let failed = || BuildError::doing("installing packages");
+    let dpkg = format!("Dir::Bin::dpkg={}", dpkg::wrapper(root).map_err(failed())?.display());
+    copy_status(root).map_err(failed())?;
+    let mut apt = command("apt-get", root);
+    apt.env_remove("TMPDIR").args(["-o", &dpkg, "-q", "--yes", "--allow-downgrades"]).args(verb).args(packages);
+    let installed = tool::attempt(watch, &mut apt);
+    root.check()?;
+    Ok(installed?.map(drop).map_err(|said| PackageError::NoDependencies { said })?)
 }
 
 /// The rows of `apt-cache madison`: `NAME | VERSION | URL SUITE/COMPONENT KIND`.
@@ -330,12 +302,12 @@ fn is_of_release(listed: &str, version: &str, release: &archives::Release) -> bo
     })
 }
 
-/// `apt-get` or `apt-cache` with the lists and the status of a root, and dpkg inside.
+/// `apt-get` or `apt-cache` with the lists and the status of a root. Only [`install`] may change packages.
 pub(super) fn command(program: &str, root: &Root) -> Command {
-    let directory = root.directory().display();
-    let mut command = Command::new(program);
-    command.arg("-c").arg(root.own("apt.conf"));
-    command.args(["-o", &format!("Dir={directory}/"), "-o", &format!("DPkg::Chroot-Directory={directory}")]);
+    let (mut command, top) = (Command::new(program), root.apt());
+    command.arg("-c").arg(top.join("apt.conf"));
+    command.args(["-o", &format!("Dir={}/", top.display())]);
+    command.args(["-o", &format!("Dir::State::status={}", top.join(STATUS).display())]);
     command
 }
 

@@ -54,7 +54,7 @@ pub(super) fn fetch(
     if let Some(local) = local {
         fs::copy(local.join(name), unfinished.path().join(name)).map_err(failed())?;
     } else {
-        apt::update(watch, root, origins)?;
+        apt::update(watch, root, origins, apt::Lists::Sources)?;
         let download = |what: &[&str]| {
             let mut command = apt::command("apt-get", root);
             command.args(["-qq", "source", "--only-source", "--download-only"]).args(what);
@@ -124,7 +124,7 @@ pub(super) fn unpack_both(
     scratch: &Path,
 ) -> Result<[(PathBuf, Package); 2], BuildError> {
     let root = Root::take(scratch, "sources")?;
-    apt::install_lists(&root)?;
+    root.clear().map_err(BuildError::doing("preparing the search for the sources"))?;
     let side = |directory: &str, version: &str| {
         let [name, source, version, binary_version] = [source, source, version, version].map(str::to_owned);
         let (tree, package) = (scratch.join(directory), Package { name, source, version, binary_version });

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{apt, control};
+use super::{apt, base, control};
 use crate::error::{BuildError, PackageError};
 use crate::package::distribution::Origins;
 use crate::package::root::Root;
@@ -48,9 +48,9 @@ impl System {
             let origins = Origins { directory, cache: Some(&cache), ..Origins::default() };
             watched(&mut |_| (), |watch, _| {
                 if !root.reopen() {
-                    apt::install_base(watch, &root, &cache)?;
+                    base::install(watch, &root, &cache)?;
                 }
-                apt::update(watch, &root, origins)?;
+                apt::update(watch, &root, origins, apt::Lists::All)?;
                 apt::install_exactly(watch, &root, packages, origins)?;
                 root.complete()
             })?;

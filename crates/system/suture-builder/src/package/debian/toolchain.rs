@@ -48,7 +48,7 @@ pub(super) fn wrap(root: &Root) -> io::Result<()> {
     fs::create_dir_all(root.own("linkers"))?;
     for name in LINKERS {
         let Some(real) = root.ask(&format!("realpath -e /usr/bin/{name}")) else { continue };
-        fs::hard_link(root.inside(&real), root.inside(format!("{real}.for-{name}")))?;
+        fs::hard_link(root.resolve(&real)?, root.resolve(format!("{real}.for-{name}"))?)?;
         std::os::unix::fs::symlink(format!("{real}.for-{name}"), root.own("linkers").join(name))?;
         root.write_script(&format!("usr/bin/{name}"), LINKER)?;
     }
