@@ -39,4 +39,4 @@ pub use planner::{Band, GroupReview, Review};
 pub use state::{Member, Phase, State};
 pub use status::{Arming, Blocker, Status, Summary};
 pub use suture_patch::Method;
-pub use window::Window;
+pub use window::{Window, time_zone};

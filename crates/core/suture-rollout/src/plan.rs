@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::activation::{Activation, Class};
 use crate::group::Group;
 use crate::node::{Labels, Node};
-use crate::window::Window;
+use crate::window::{Window, time_zone};
 
 /// How one bundle goes out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -284,7 +284,7 @@ impl Plan {
         for (window, number) in self.windows.iter().zip(1..) {
             let place = format!("window {number}");
             require(
-                zones.get(&window.zone).is_ok(),
+                time_zone(&window.zone, zones).is_some(),
                 &place,
                 "give a known time zone, such as Europe/Berlin",
             )?;

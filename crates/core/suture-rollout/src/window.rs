@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use jiff::civil::{Time, Weekday};
-use jiff::tz::TimeZoneDatabase;
+use jiff::tz::{TimeZone, TimeZoneDatabase};
 use serde::{Deserialize, Serialize};
 
 /// A weekly change window.
@@ -22,10 +22,15 @@ pub struct Window {
     pub to: Time,
 }
 
+/// The zone with this name. A machine without a database of zones still knows `UTC`.
+pub fn time_zone(name: &str, zones: &TimeZoneDatabase) -> Option<TimeZone> {
+    if name.eq_ignore_ascii_case("UTC") { Some(TimeZone::UTC) } else { zones.get(name).ok() }
+}
+
 impl Window {
     /// A window in an unknown zone is closed.
     pub(crate) fn is_open(&self, now: Timestamp, zones: &TimeZoneDatabase) -> bool {
-        let Ok(zone) = zones.get(&self.zone) else { return false };
+        let Some(zone) = time_zone(&self.zone, zones) else { return false };
         let local = zone.to_datetime(now);
         let opens_on = |day: Weekday| self.days.contains(&day.to_monday_one_offset());
         let opened_today = opens_on(local.weekday()) && local.time() >= self.from;

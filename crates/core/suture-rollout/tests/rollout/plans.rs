@@ -38,6 +38,14 @@ fn a_mistake_is_named_with_its_place() {
 }
 
 #[test]
+fn a_window_in_utc_needs_no_database_of_zones() {
+    for (zone, is_known) in [("UTC", true), ("Europe/Berlin", false)] {
+        let plan = Plan { windows: vec![window(zone, 1)], ..plan() };
+        assert_eq!(Rollout::new(plan, jiff::tz::TimeZoneDatabase::none()).is_ok(), is_known);
+    }
+}
+
+#[test]
 fn the_first_stage_has_some_nodes_and_not_all() {
     for scope in [Scope::Count(3), Scope::Percent(99), Scope::Cohort(["n9".into()].into())] {
         let mut plan = plan();
