@@ -20,6 +20,9 @@ pub struct Scan {
     pub gaps: BTreeSet<Gap>,
     /// The advisories that were consulted.
     pub sources: Vec<AdvisorySource>,
+    /// If a builder has made it, the seconds between that builder's scans.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interval_seconds: Option<u32>,
 }
 
 /// The result for one program, library or jar.

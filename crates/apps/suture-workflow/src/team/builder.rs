@@ -100,10 +100,11 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// Proposes what is new, and then prepares twins. After the time `limit`, it begins no more of those.
+    /// Proposes what is new, and then prepares twins. It begins no more of those when the next round is due, after `limit`.
     pub fn round(&mut self, limit: Option<Duration>) -> Result<Needs, Failure> {
         let member = self.member()?;
         let mut needs = member.search(None, self.terms, &mut self.search)?;
+        needs.scan.interval_seconds = limit.map(|every| every.as_secs().try_into().unwrap_or(u32::MAX));
         let key = |proposed: &Proposed, software: &SoftwareView| {
             let Proposed { proposal, update, .. } = proposed;
             format!("{} {:?} {}", proposal.name, update.targets, proposed.is_patchable(software))

@@ -12,6 +12,8 @@ use suture_fleet_api::scan::Scan;
 use super::Fleet;
 
 const STALE_AFTER: SignedDuration = SignedDuration::from_hours(24);
+/// A builder that is this late has stopped, or is in a long build. Either way it sees no new advisories.
+const OVERDUE_AFTER: SignedDuration = SignedDuration::from_hours(1);
 const SCAN_AGAIN: &str = "check the builder, or run `suture propose`";
 
 /// A scan, with the time of its arrival.
@@ -46,6 +48,11 @@ impl ReceivedScan {
             ids.extend(aliases.map(|alias| (alias.clone(), id.clone())));
         }
         Self { at, scan, digest, ids }
+    }
+
+    fn lifetime(&self) -> SignedDuration {
+        let due = |seconds: u32| SignedDuration::from_secs(seconds.into()) + OVERDUE_AFTER;
+        self.scan.interval_seconds.map_or(STALE_AFTER, due).min(STALE_AFTER)
     }
 
     /// The bytes for the database.
@@ -108,7 +115,7 @@ impl Fleet {
             _ if search.is_some() => {
                 "the last scan came from an earlier release, which doesn't report all gaps; upgrade the builder".to_owned()
             }
-            Some(last) if self.now.duration_since(last.at).abs() <= STALE_AFTER => return Some(Vec::new()),
+            Some(last) if self.now.duration_since(last.at).abs() <= last.lifetime() => return Some(Vec::new()),
             Some(last) => format!("nobody has scanned the fleet since {:.0}; {SCAN_AGAIN}", last.at),
             None if logged.is_some() => format!("the database has lost the last scan; {SCAN_AGAIN}"),
             None if self.software.is_empty() && self.proposals.is_empty() => return None,

@@ -282,6 +282,18 @@ fn a_large_scan_survives_a_restart_and_a_lost_or_old_one_is_unchecked() {
 }
 
 #[test]
+fn the_scan_of_a_builder_is_unchecked_once_its_next_scan_is_overdue() {
+    for (interval_seconds, is_current) in [(None, true), (Some(7200), true), (Some(600), false)] {
+        let mut world = scanned(&[]);
+        upload(&mut world, Scan { interval_seconds, ..scan_of(&["old"], &[]) });
+        assert!(!all(&world).is_incomplete());
+        world.pass(2 * HOUR);
+        world.run(1);
+        assert_eq!(!all(&world).is_incomplete(), is_current, "{}", gaps(&world));
+    }
+}
+
+#[test]
 fn a_builder_of_an_earlier_release_still_reports_its_findings() {
     let mut world = scanned(&[]);
     let search =
