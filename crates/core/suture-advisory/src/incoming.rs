@@ -45,6 +45,8 @@ pub struct Published {
     pub stated_rating: Option<&'static str>,
     /// The packages, as far as a machine can match them. A withdrawn advisory has none.
     pub packages: Vec<Package>,
+    /// Whether its summary puts the cause in Go itself, so that a fixed release may only be built with a newer Go.
+    pub blames_toolchain: bool,
     /// Its links to commits. `None` stands for a link to a fix that can't be followed.
     pub commits: Vec<Option<crate::recipe::Commit>>,
 }

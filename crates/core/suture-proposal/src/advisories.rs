@@ -30,6 +30,7 @@ struct Entry {
     ids: Vec<String>,
     package: Package,
     commits: Vec<Option<Commit>>,
+    blames_toolchain: bool,
 }
 
 /// What is known about one component.
@@ -80,6 +81,7 @@ impl Advisories {
                 ids: ids.clone(),
                 package,
                 commits: advisory.commits.clone(),
+                blames_toolchain: advisory.blames_toolchain,
             };
             self.entries.entry(Self::key(&entry.package.name)).or_default().push(entry);
         }
@@ -267,6 +269,11 @@ impl History<'_> {
             release: is_sound.then_some(release),
             packages: imports().map(|import| import.path.clone()).collect(),
             functions: symbols.filter_map(|symbol| symbol.rsplit('.').next()).map(str::to_owned).collect(),
+            // A patch can have a fix of the standard library itself.
+            needs_toolchain: self.ecosystem == "Go"
+                && from.name != "stdlib"
+                && self.entries[id].iter().any(|entry| entry.blames_toolchain)
+                && imports().all(|import| import.symbols.is_empty()),
             is_folded: linked.is_some_and(|linked| linked.has_folded(&from.name)),
         }
     }

@@ -192,9 +192,12 @@ impl Step {
         self.fixes.get(id)?.recipe.as_ref()
     }
 
-    /// Why no live patch closes a vulnerability, if its recipe says so.
+    /// Why no live patch closes a vulnerability, if its recipe says so, or else its advisory.
     pub fn needs_restart(&self, id: &str) -> Option<String> {
-        let recipe = self.recipe(id)?;
+        let Some(recipe) = self.recipe(id) else {
+            let why = "its advisory puts the cause in Go itself, and a patch keeps the program's toolchain";
+            return self.fixes.get(id)?.needs_toolchain.then(|| why.to_owned());
+        };
         Some(recipe.attributed(recipe.needs_restart.as_ref()?))
     }
 

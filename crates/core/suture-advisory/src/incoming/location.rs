@@ -23,6 +23,9 @@ pub struct FixLocation {
     /// Whether the program names no code of the module, so that only its source shows which functions it uses.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_folded: bool,
+    /// Whether an advisory puts the cause in Go itself, and none names a function of the module.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_toolchain: bool,
     /// The commits that its advisories refer to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commits: Vec<Commit>,

@@ -216,6 +216,16 @@ fn link_to_fix(reference: &Value) -> Option<&str> {
     (reference["type"] == "FIX" || reference["type"] == "WEB" && url.contains("/commit")).then_some(url)
 }
 
+/// Finds words such as `Go runtime` and `Golang's standard library`. No field of OSV says this.
+fn blames_toolchain(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    let words: Vec<_> = text.split_whitespace().map(|word| word.trim_end_matches("'s")).collect();
+    let is_part = |word: &str| {
+        ["runtime", "toolchain", "compiler", "stdlib", "standard"].contains(&word.trim_end_matches(['.', ',']))
+    };
+    words.windows(2).any(|pair| ["go", "golang"].contains(&pair[0]) && is_part(pair[1]))
+}
+
 pub(super) fn read(file: &Value) -> Result<Published, String> {
     let affected = items(&file["affected"]);
     let packages: Vec<_> = affected.clone().map(Package::read).collect::<Result<_, _>>()?;
@@ -245,6 +255,7 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
         affected: own.flat_map(Package::spans).collect(),
         fixed: fixed.map(|event| event.version().to_owned()).collect(),
         packages: if is_void { Vec::new() } else { packages },
+        blames_toolchain: blames_toolchain(text(&file["summary"])),
         commits: items(&file["references"])
             .filter_map(link_to_fix)
             .map(|url| url.to_owned().try_into().ok())

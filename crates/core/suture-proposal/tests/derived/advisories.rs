@@ -113,6 +113,22 @@ fn code_that_is_not_linked_is_not_affected() {
 }
 
 #[test]
+fn no_patch_of_a_module_closes_a_vulnerability_of_the_toolchain() {
+    for (summary, symbols, needs_restart) in [
+        ("frames: Multiple Go Runtime CVEs Impact Security and Availability", json!([]), true),
+        ("Releases are built with a vulnerable Golang standard library.", json!([]), true),
+        ("Next exhausts the Go runtime", json!(["Next"]), false),
+        ("Escape from the Argo runtime", json!([]), false),
+    ] {
+        let mut advisory = advisory(1, "introduced=0 fixed=1.0.1");
+        advisory["summary"] = json!(summary);
+        advisory["affected"][0]["ecosystem_specific"] = json!({ "imports": [{ "path": MODULE, "symbols": symbols }] });
+        let step = matches(&[advisory], "v1.0.0").steps.remove(0);
+        assert_eq!(step.needs_restart("CVE-2099-0001").is_some(), needs_restart, "{summary}");
+    }
+}
+
+#[test]
 fn a_jar_without_a_group_matches_any() {
     let mut jar = advisory(1, "introduced=0 fixed=2.0");
     jar["affected"][0]["package"] = json!({ "ecosystem": "Maven", "name": "org.example:frames" });
