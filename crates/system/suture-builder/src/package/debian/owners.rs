@@ -276,20 +276,22 @@ fn merged(path: &str) -> &str {
     path.strip_prefix("/usr").filter(|rest| rest.starts_with('/')).unwrap_or(path)
 }
 
+/// FNV-1a of the file name, from its end. Each scan computes it for every packaged file.
 fn name_checksum(path: &str) -> [u8; 4] {
-    let mut checksum = flate2::Crc::new();
-    checksum.update(path.rsplit('/').next().unwrap_or(path).as_bytes());
-    checksum.sum().to_le_bytes()
+    let name = path.bytes().rev().take_while(|byte| *byte != b'/');
+    name.fold(0x811c_9dc5_u32, |sum, byte| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193)).to_le_bytes()
 }
 
 /// A file that can't be read counts as empty, and so identifies nothing.
 fn bytes(file: impl Read) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    // Most lists fit, and so take one read.
+    let mut bytes = Vec::with_capacity(1 << 15);
     file.take(FILE_BYTES_MAX).read_to_end(&mut bytes).map(|_| bytes).unwrap_or_default()
 }
 
 fn text(file: impl Read) -> String {
-    String::from_utf8_lossy(&bytes(file)).into_owned()
+    // The strict conversion is several times faster.
+    String::from_utf8(bytes(file)).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
 }
 
 #[cfg(test)]
