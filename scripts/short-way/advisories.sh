@@ -8,7 +8,7 @@ tools='export PATH=$PATH:/opt/rust/bin CARGO_HOME=/srv/cargo; umask 0;'
 advises() {
   printf '{"id":"%s","summary":"Input is handled wrongly","affected":[{"package":{"ecosystem":"%s","name":"%s"},
     "ranges":[{"type":"ECOSYSTEM","events":[{"introduced":"0"},{"fixed":"%s"}]}]}]}' "$@" |
-    machines run root@office "install -D /dev/stdin /var/lib/suture/advisories/$1.json"
+    machines run root@office "cat > /tmp/$1.json && mkdir -p /var/lib/suture/advisories && jar -cMf /var/lib/suture/advisories/$2.zip -C /tmp $1.json"
 }
 
 releases() {

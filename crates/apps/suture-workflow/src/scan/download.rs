@@ -71,7 +71,7 @@ impl<'a> Download<'a> {
         write(&tag_file, 0o644, "")?;
         suture_os::files::replace(&self.file, |file| {
             io::copy(&mut response.take(ARCHIVE_BYTES_MAX), file)?;
-            folder::unzip(file.try_clone()?, &mut |_, _| {}).map_err(io::Error::other)
+            folder::unzip(file.try_clone()?, None, &mut |_, _, _| {}).map_err(io::Error::other)
         })?;
         Ok(write(&tag_file, 0o644, tag)?)
     }

@@ -1,7 +1,7 @@
 //! Loads the advisories that name running components, and says whether those of an ecosystem are fresh.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
@@ -12,6 +12,7 @@ use suture_host::files;
 use suture_proposal::advisories::Advisories;
 
 use super::download::{Download, OSV};
+use super::index::{Index, IndexFile};
 use super::{Data, folder};
 use crate::Voice;
 use crate::ecosystems::{Registry, registry};
@@ -41,6 +42,8 @@ pub(super) struct Feeds {
     wanted: BTreeSet<String>,
     by_ecosystem: BTreeMap<&'static str, Feed>,
     folder: PathBuf,
+    /// Whether the operator has named the folder, and so has stated that it has all advisories.
+    is_folder_complete: bool,
 }
 
 #[derive(Default)]
@@ -62,7 +65,7 @@ impl Feeds {
             AdvisoryOrigin::Mirror(url) => (Some(url.as_str()), Path::new(FOLDER)),
             AdvisoryOrigin::Folder(folder) => (None, folder.as_path()),
         };
-        let mut feeds = Self { folder: folder.to_owned(), ..Self::default() };
+        let mut feeds = Self { folder: folder.to_owned(), is_folder_complete: server.is_none(), ..Self::default() };
         for component in components {
             feeds.wanted.extend([&component.name, &component.source].map(|name| Advisories::key(name)));
             feeds
@@ -71,9 +74,10 @@ impl Feeds {
         }
         let cache =
             files::cache(None).ok().filter(|_| !is_root() && supply.cache == Path::new(Supply::CACHE));
+        let cache = cache.as_ref().unwrap_or(&supply.cache);
         for ecosystem in feeds.by_ecosystem.keys().copied().collect::<Vec<_>>() {
             let Some(server) = server else { break };
-            let download = Download::new(server, ecosystem, cache.as_ref().unwrap_or(&supply.cache));
+            let download = Download::new(server, ecosystem, cache);
             if data == Data::Refreshed
                 && let Err(why) = download.refresh(voice)
             {
@@ -81,49 +85,56 @@ impl Feeds {
                 feeds.by_ecosystem.entry(ecosystem).or_default().download_failure = Some(why);
             }
             if files::may_exist(&download.file) {
-                feeds.read_file(&download.file, Form::Archive);
+                feeds.read_archive(&download.file, cache);
             }
         }
         for file in folder::files(folder).take_while(|_| files::may_exist(folder)) {
             match file {
                 Ok(file) if file.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip")) => {
-                    feeds.read_file(&file, Form::Archive);
+                    feeds.read_archive(&file, cache);
                 }
-                Ok(file) => feeds.read_file(&file, Form::Files),
+                Ok(file) => feeds.read_file(&file),
                 Err((place, why)) => feeds.reject(&place, &why),
             }
         }
         feeds
     }
 
-    fn read_file(&mut self, path: &Path, form: Form) {
-        let modified = path.metadata().and_then(|file| file.modified()).ok();
-        let fetched = modified.and_then(|time| Timestamp::try_from(time).ok()).unwrap_or_default();
-        let read = if form == Form::Files {
-            let content = files::read_regular_up_to(path, "the advisory", BYTES_MAX);
-            content
-                .map_err(|failure| failure.in_one_line())
-                .and_then(|content| self.take(&content, (form, Path::new("")), fetched))
-        } else {
-            File::open(path).map_err(|error| error.to_string()).and_then(|file| {
-                folder::unzip(file, &mut |name, content| {
-                    if let Err(why) = self.take(content, (form, path), fetched) {
-                        self.reject(&path.join(name.trim_start_matches('/')), &why);
-                    }
-                })
-            })
+    fn read_file(&mut self, path: &Path) {
+        let mut index = Index::default();
+        let content = files::read_regular_up_to(path, "the advisory", BYTES_MAX).map_err(|failure| failure.in_one_line());
+        if let Err(why) = content.and_then(|content| self.take(&content, Form::Files, 0, &mut index)) {
+            self.reject(path, &why);
+        }
+        self.count(&index, (Form::Files, Path::new("")), path.metadata().ok().as_ref());
+    }
+
+    fn read_archive(&mut self, path: &Path, cache: &Path) {
+        let (found, file) = match File::open(path).and_then(|file| Ok((file.metadata()?, file))) {
+            Ok(opened) => opened,
+            Err(error) => return self.reject(path, &error.to_string()),
         };
+        let stored = IndexFile::of(path, &found, cache);
+        let known = stored.as_ref().and_then(IndexFile::read);
+        let only = known.as_ref().map(|known| known.positions(&self.wanted));
+        let mut index = Index::default();
+        let read = folder::unzip(file, only.as_ref(), &mut |position, name, content| {
+            if let Err(why) = self.take(content, Form::Archive, position, &mut index) {
+                self.reject(&path.join(name.trim_start_matches('/')), &why);
+            }
+        });
         if let Err(why) = read {
             self.reject(path, &why);
         }
+        // A later scan must find the unreadable entries again.
+        if let Some(stored) = stored.filter(|_| known.is_none() && self.unreadable.is_empty()) {
+            stored.write(&index);
+        }
+        self.count(&known.unwrap_or(index), (Form::Archive, path), Some(&found));
     }
 
-    fn take(
-        &mut self,
-        content: &[u8],
-        (form, archive): (Form, &Path),
-        fetched: Timestamp,
-    ) -> Result<(), String> {
+    /// Adds an advisory to the index, and keeps it if it names a running component.
+    fn take(&mut self, content: &[u8], form: Form, position: u64, index: &mut Index) -> Result<(), String> {
         let content = suture_text::unmarked(content);
         // The strict conversion is several times faster.
         let text = str::from_utf8(&content).map_or_else(|_| String::from_utf8_lossy(&content), Into::into);
@@ -132,32 +143,40 @@ impl Feeds {
         if form == Form::Files && header.matches_nothing() {
             return Err("it names no package".to_owned());
         }
-        if header.packages().any(|(_, name)| self.wanted.contains(&Advisories::key(name))) {
+        let keys: BTreeSet<_> = header.packages().map(|(_, name)| Advisories::key(name)).collect();
+        if !keys.is_disjoint(&self.wanted) {
             self.advisories.insert(Published::read(&text)?);
+        }
+        for key in keys {
+            index.entries.entry(key).or_default().push(position);
         }
         // An advisory for several ecosystems is in the archive of each, so it shows for none that its archive is here.
         let ecosystems: BTreeSet<_> = header
             .packages()
             .filter_map(|(ecosystem, _)| ecosystem.split(':').next().map(str::to_owned))
             .collect();
-        if let Ok([ecosystem]) = <[String; 1]>::try_from(Vec::from_iter(ecosystems))
-            && let Some(feed) = self.by_ecosystem.get_mut(&*ecosystem)
-        {
+        if let Ok([ecosystem]) = <[String; 1]>::try_from(Vec::from_iter(ecosystems)) {
             // Go's repository has the year 1 in place of a date.
             let modified = header
                 .modified
                 .and_then(|time| time.parse().ok())
                 .filter(|time| *time > Timestamp::UNIX_EPOCH);
-            let part = feed.parts.entry((form, archive.to_owned())).or_insert(AdvisorySource {
-                ecosystem,
-                count: 0,
-                newest: None,
-                fetched,
-            });
-            (part.count, part.newest, part.fetched) =
-                (part.count + 1, part.newest.max(modified), part.fetched.max(fetched));
+            let (count, newest) = index.ecosystems.entry(ecosystem).or_default();
+            (*count, *newest) = (*count + 1, modified.max(*newest));
         }
         Ok(())
+    }
+
+    /// Adds the advisories of a file to a part of each feed.
+    fn count(&mut self, index: &Index, (form, archive): (Form, &Path), file: Option<&Metadata>) {
+        let modified = file.and_then(|file| file.modified().ok());
+        let fetched = modified.and_then(|time| Timestamp::try_from(time).ok()).unwrap_or_default();
+        for (ecosystem, (count, newest)) in &index.ecosystems {
+            let Some(feed) = self.by_ecosystem.get_mut(ecosystem.as_str()) else { continue };
+            let empty = AdvisorySource { ecosystem: ecosystem.clone(), count: 0, newest: None, fetched };
+            let part = feed.parts.entry((form, archive.to_owned())).or_insert(empty);
+            (part.count, part.newest, part.fetched) = (part.count + count, part.newest.max(*newest), part.fetched.max(fetched));
+        }
     }
 
     fn reject(&mut self, file: &Path, why: &str) {
@@ -173,7 +192,7 @@ impl Feeds {
     pub(super) fn sources(&self) -> Vec<AdvisorySource> {
         let summed = |feed: &Feed| {
             let count = feed.parts.values().map(|part| part.count).sum();
-            Some(AdvisorySource { count, ..feed.main()?.1.clone() })
+            Some(AdvisorySource { count, ..self.main(feed)?.1.clone() })
         };
         self.by_ecosystem.values().filter_map(summed).collect()
     }
@@ -181,7 +200,10 @@ impl Feeds {
     /// Why a file can't count as checked against the advisories of an ecosystem.
     pub(super) fn gap(&self, registry: &dyn Registry, path: &str) -> Option<Gap> {
         let (name, feed) = (registry.name(), self.by_ecosystem.get(registry.name()));
-        let mut reason = match feed.and_then(Feed::main) {
+        let mut reason = match feed.and_then(|feed| self.main(feed)) {
+            Some((Form::Files, _)) if registry.needs_advisories() && !self.is_folder_complete => {
+                format!("there is no archive of the advisories for {name}, only single files")
+            }
             Some((form, source)) => {
                 format!("the advisories for {name} are stale: {}", staleness(form, source)?)
             }
@@ -192,17 +214,18 @@ impl Feeds {
             reason = format!("{reason}, and the download has failed: {why}");
         }
         let remedy = format!(
-            "put {OSV}/{name}/all.zip below {}, or name a mirror with --advisories",
+            "put {OSV}/{name}/all.zip below {}, or name a mirror or a complete directory with --advisories",
             self.folder.display()
         );
         Some(Gap::new(path, reason, remedy))
     }
-}
 
-impl Feed {
     /// The largest part decides, so that one new file doesn't make an old archive fresh.
-    fn main(&self) -> Option<(Form, &AdvisorySource)> {
-        let largest = self.parts.iter().max_by_key(|(_, part)| (part.count, part.fetched));
+    ///
+    /// Single files in the usual folder only add to an archive.
+    fn main<'f>(&self, feed: &'f Feed) -> Option<(Form, &'f AdvisorySource)> {
+        let may_be_complete = |form| form == Form::Archive || self.is_folder_complete;
+        let largest = feed.parts.iter().max_by_key(|((form, _), part)| (may_be_complete(*form), part.count, part.fetched));
         largest.map(|((form, _), part)| (*form, part))
     }
 }

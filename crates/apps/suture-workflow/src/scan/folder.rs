@@ -1,5 +1,6 @@
 //! Walks the advisories in a directory, as files and in zip archives. It passes over nothing in silence.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -15,8 +16,8 @@ const NOTES: [&str; 7] = [".md", ".txt", ".csv", ".html", "license", "readme", "
 const INDEXES: [&str; 3] = ["index/db.json", "index/modules.json", "index/vulns.json"];
 const BATCH_BYTES: usize = 64 << 10;
 
-/// Files with their names.
-type Batch = Vec<(String, Vec<u8>)>;
+/// Files with their positions and names.
+type Batch = Vec<(u64, String, Vec<u8>)>;
 
 fn is_aside(path: &str) -> bool {
     let path = path.to_ascii_lowercase();
@@ -39,14 +40,14 @@ pub(super) fn files(top: &Path) -> impl Iterator<Item = Result<PathBuf, (PathBuf
     })
 }
 
-/// Calls `take` with the name and the content of each advisory in an archive, one at a time.
-pub(super) fn unzip(file: File, take: &mut dyn FnMut(&str, &[u8])) -> Result<(), String> {
+/// Calls `take` with the position, the name and the content of each advisory in an archive, or of `only` some.
+pub(super) fn unzip(file: File, only: Option<&BTreeSet<u64>>, take: &mut dyn FnMut(u64, &str, &[u8])) -> Result<(), String> {
     // Unpacking takes as long as parsing, so it gets a thread.
     let (sender, batches) = mpsc::sync_channel::<Batch>(0);
     thread::scope(|scope| {
         let unpacking =
-            thread::Builder::new().spawn_scoped(scope, move || unpack(file, &|batch| _ = sender.send(batch)));
-        batches.into_iter().flatten().for_each(|(name, content)| take(&name, &content));
+            thread::Builder::new().spawn_scoped(scope, move || unpack(file, only, &|batch| _ = sender.send(batch)));
+        batches.into_iter().flatten().for_each(|(position, name, content)| take(position, &name, &content));
         unpacking
             .map_err(|error| error.to_string())?
             .join()
@@ -54,7 +55,7 @@ pub(super) fn unzip(file: File, take: &mut dyn FnMut(&str, &[u8])) -> Result<(),
     })
 }
 
-fn unpack(file: File, send: &dyn Fn(Batch)) -> Result<(), String> {
+fn unpack(file: File, only: Option<&BTreeSet<u64>>, send: &dyn Fn(Batch)) -> Result<(), String> {
     let (mut batch, mut batch_bytes) = (Batch::new(), 0);
     let damaged = |why: &dyn std::fmt::Display| format!("the archive is damaged: {why}");
     let (mut buffer, mut content) = (vec![0; rawzip::RECOMMENDED_BUFFER_SIZE], Vec::new());
@@ -63,6 +64,9 @@ fn unpack(file: File, send: &dyn Fn(Batch)) -> Result<(), String> {
     let mut decoder = flate2::read::DeflateDecoder::<Box<dyn Read>>::new(Box::new(std::io::empty()));
     while let Some(record) = directory.next_entry().map_err(|error| damaged(&error))? {
         count += 1;
+        if only.is_some_and(|only| !only.contains(&count)) {
+            continue;
+        }
         let name = String::from_utf8_lossy(record.file_path().as_ref()).into_owned();
         if record.is_dir() && record.uncompressed_size_hint() == 0 {
             continue;
@@ -84,7 +88,7 @@ fn unpack(file: File, send: &dyn Fn(Batch)) -> Result<(), String> {
         // No checksum covers a name, so the content has the last word.
         if !is_aside(&name) || suture_advisory::incoming::Header::read(&content).is_ok() {
             batch_bytes += name.len() + content.len() + 1;
-            batch.push((name, content.clone()));
+            batch.push((count, name, content.clone()));
         }
         if batch_bytes > BATCH_BYTES {
             batch_bytes = 0;

@@ -189,6 +189,30 @@ fn missing_and_stale_advisories_are_not_a_check() {
 }
 
 #[test]
+fn an_index_changes_no_result_and_counts_only_while_it_and_its_archive_are_unchanged() {
+    let [folder, cache] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (file, advisories) = (folder.path().join("all.zip"), AdvisoryOrigin::Folder(folder.path().into()));
+    let supply = Supply { advisories, cache: cache.path().into(), ..Supply::default() };
+    let scan = || Scanner::default().scan(&[&service()], &supply, Data::Cached, &Silent).scan;
+    let [one, other] = [MODULE, "example.org/others"].map(advisory);
+    fs::write(&file, zip(&[other.clone(), one.clone()])).unwrap();
+    let (whole, directory) = (scan(), cache.path().join("advisories"));
+    // An archive gets its index when its timestamp has settled.
+    let settled = Timestamp::now() + Duration::from_mins(1);
+    while !directory.exists() {
+        assert!(scan() == whole && Timestamp::now() < settled);
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    assert_eq!((scan(), whole.sources[0].count, whole.vulnerabilities.len()), (whole.clone(), 2, 1));
+    let index = directory.read_dir().unwrap().next().unwrap().unwrap().path();
+    let text = fs::read_to_string(&index).unwrap();
+    fs::write(&index, text.replace("[2]", "[1]")).unwrap();
+    assert_eq!((scan(), fs::read_to_string(&index).unwrap()), (whole, text));
+    fs::write(&file, zip(&[one, other])).unwrap();
+    assert_eq!(answer(&service(), &supply), Answer::Open);
+}
+
+#[test]
 fn an_acceptance_expires() {
     for (until, wanted) in [(Timestamp::now() + DAY, Answer::Clean), (Timestamp::now() - DAY, Answer::Open)] {
         let accepted =

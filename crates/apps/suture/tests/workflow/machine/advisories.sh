@@ -3,7 +3,16 @@
 ADVISORIES=/var/lib/suture/advisories
 
 # Usage: [EDIT=JQ_FILTER] advisory ID ECOSYSTEM PACKAGE INTRODUCED [FIXED]
+# Single files only add to the archive of their ecosystem, so the first one also makes an archive.
 advisory() {
+  if [[ $2 != Debian* && ! -e $ADVISORIES/$2.zip ]]; then
+    EDIT=. osv OTHER-1 "$2" other 0 > "$WORK/OTHER-1.json"
+    zip --quiet --junk-paths --move "$ADVISORIES/$2.zip" "$WORK/OTHER-1.json"
+  fi
+  osv "$@" > "$ADVISORIES/$1.json"
+}
+
+osv() {
   jq --null-input --arg id "$1" --arg ecosystem "$2" --arg name "$3" --arg introduced "$4" --arg fixed "${5:-}" '{
     $id,
     modified: (now | todate),
@@ -12,5 +21,5 @@ advisory() {
       package: {$ecosystem, $name},
       ranges: [{type: "ECOSYSTEM", events: [{$introduced}, ({$fixed} | select(.fixed != ""))]}]
     }]
-  } | '"${EDIT:-.}" > "$ADVISORIES/$1.json"
+  } | '"${EDIT:-.}"
 }
