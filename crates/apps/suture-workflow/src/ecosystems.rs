@@ -1,6 +1,6 @@
 //! All that differs between Debian, Go, Maven and crates, behind one interface.
 //!
-//! Nodes identify components with `suture_host::software`, since only they can read their processes.
+//! Its first part, [`Identifier`], is declared in a lower crate, because the agent of a node needs only that part.
 
 mod crates;
 pub(crate) mod debian;
@@ -9,10 +9,11 @@ mod job;
 mod maven;
 
 use std::cmp::Ordering;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::incoming::compare;
+use suture_builder::identifiers::{Crates, Debian, Go, Identifier, Maven};
 use suture_builder::{BuildError, Origins};
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::Failure;
@@ -33,8 +34,8 @@ pub(crate) struct Sources<'a> {
     pub(crate) voice: &'a dyn Voice,
 }
 
-/// One ecosystem.
-pub(crate) trait Registry: Sync {
+/// One ecosystem: it identifies components, orders their versions, finds their fixes and fetches their sources.
+pub(crate) trait Registry: Identifier {
     /// Its name in OSV.
     fn name(&self) -> &'static str;
 
@@ -46,6 +47,14 @@ pub(crate) trait Registry: Sync {
     /// Whether `to` is known to be a later version.
     fn is_later(&self, to: &str, from: &str) -> bool {
         compare(self.name(), to, from) == Some(Ordering::Greater)
+    }
+
+    /// Looks up its running components before the first is judged. With `refreshes`, it fetches its lists first.
+    fn look_up(&self, _components: &[&Component], _archives: &mut Archives, _refreshes: bool, _voice: &dyn Voice) {}
+
+    /// Whether the publisher of a component answers for everything else in its files.
+    fn answers_for_file(&self, _component: &Component, _release: &str, _archives: &Archives) -> bool {
+        false
     }
 
     /// The vulnerabilities of a component, and the version that fixes them.
@@ -84,17 +93,18 @@ pub(crate) trait Registry: Sync {
         suture_builder::source_change(job.from, job.to, origins)
     }
 
+    /// The running file, if a full update builds the new one from its recorded settings.
+    fn update_template(&self, _job: &Job<'_>) -> Option<PathBuf> {
+        None
+    }
+
     /// Puts what a rehearsal runs into `work`. With `None`, the service is installed from its packages.
     fn rehearsal(&self, job: &Job<'_>, work: &Path) -> Result<Option<Rehearsal>, Failure>;
 }
 
+pub(crate) const ALL: [&dyn Registry; 4] = [&Debian, &Go, &Maven, &Crates];
+
 /// `None` for an ecosystem that only a later release knows.
 pub(crate) fn registry(ecosystem: Ecosystem) -> Option<&'static dyn Registry> {
-    match ecosystem {
-        Ecosystem::Debian => Some(&debian::Debian),
-        Ecosystem::Go => Some(&go::Go),
-        Ecosystem::Maven => Some(&maven::Maven),
-        Ecosystem::Cargo => Some(&crates::Crates),
-        Ecosystem::Other => None,
-    }
+    ALL.into_iter().find(|registry| registry.ecosystem() == ecosystem)
 }

@@ -10,6 +10,7 @@
 mod download;
 mod feeds;
 mod folder;
+mod index;
 pub mod report;
 #[cfg(test)]
 mod tests;
@@ -26,7 +27,7 @@ use self::feeds::Feeds;
 use self::updates::Updates;
 use crate::Voice;
 use crate::ecosystems::debian::Archives;
-use crate::ecosystems::{Sources, registry};
+use crate::ecosystems::{self, Sources, registry};
 use crate::patches::Supply;
 
 /// Whether a scan first fetches package lists and advisories.
@@ -89,12 +90,12 @@ impl Scanner {
     ) -> Scanned {
         let files =
             || services.iter().flat_map(|service| service.files.iter().map(move |file| (*service, file)));
-        let packages: BTreeSet<_> = files().filter_map(|(_, file)| Some(&*file.package()?.name)).collect();
-        if !packages.is_empty() {
-            if data == Data::Refreshed {
-                self.archives.refresh(voice);
+        for registry in ecosystems::ALL {
+            let all = files().flat_map(|(_, file)| &file.components);
+            let running: Vec<_> = all.filter(|component| component.ecosystem == registry.ecosystem()).collect();
+            if !running.is_empty() {
+                registry.look_up(&running, &mut self.archives, data == Data::Refreshed, voice);
             }
-            self.archives.look_up(packages);
         }
         let mut subjects = BTreeMap::new();
         for (service, file) in files() {
@@ -186,12 +187,11 @@ impl Scanner {
         Ok(())
     }
 
-    /// The distribution tracks what its packages contain, and fixes that without changing upstream's versions.
     fn subject<'a>(&self, file: &'a LoadedFile, release: &'a str) -> Subject<'a> {
-        let is_tracked = |package: &&Component| {
-            self.archives.listing(package, release).is_ok_and(|listing| listing.is_of_distribution)
+        let answers_for_file = |component: &&Component| {
+            registry(component.ecosystem).is_some_and(|known| known.answers_for_file(component, release, &self.archives))
         };
-        if let Some(package) = file.package().filter(is_tracked) {
+        if let Some(package) = file.components.iter().find(answers_for_file) {
             return Subject { file, release, components: vec![package], gaps: BTreeSet::new() };
         }
         let mut gaps: BTreeSet<_> = file.gaps.iter().cloned().collect();

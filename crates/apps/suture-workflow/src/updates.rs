@@ -4,7 +4,7 @@ use suture_builder::update::release::{Order, Packed, Replacement};
 use suture_bundle::dossier::Origin;
 use suture_bundle::{Digest, Payload};
 use suture_fleet_api::scan::Impact;
-use suture_fleet_api::software::{Ecosystem, LoadedFile, Service};
+use suture_fleet_api::software::{LoadedFile, Service};
 use suture_host::pipeline::{Outcome, Subject};
 use suture_host::{Failure, files};
 use suture_proposal::bundle::{Delta, Made};
@@ -82,11 +82,10 @@ impl Maker<'_> {
                 .iter()
                 .map(|step| Job::of(target, step, self.supply))
                 .collect::<Result<Vec<_>, _>>()?;
-            let program = jobs.first().filter(|job| job.from.ecosystem == Ecosystem::Go);
             Ok(Replacement {
                 path: target.path.clone(),
                 build: target.build.clone(),
-                copy: program.and_then(|job| Job { local: self.local, ..*job }.program()),
+                copy: jobs.first().and_then(|job| job.ecosystem.update_template(&Job { local: self.local, ..*job })),
                 changes: jobs.iter().map(|job| (job.from.clone(), job.to.to_owned())).collect(),
             })
         };

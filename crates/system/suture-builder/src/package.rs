@@ -35,11 +35,11 @@ use crate::provenance::{Provenance, Shipped};
 use crate::series::{self, Series};
 use crate::{Pair, Stage, artifact, patch};
 use built::Built;
-pub use contents::{Contents, Remedy, Unknown};
+pub use contents::{Contents, Remedy, Unknown, identifiers};
 use debian::Debian;
 pub(crate) use debian::release::fetch as fetch_packages;
 pub use debian::{
-    Database, Installed, Listing, News, Offers, Ownership, Replaced, System, Upgrade, Waiting, installed,
+    Database, Installed, Listing, News, Offers, Replaced, System, Upgrade, Waiting, installed,
     is_newer, is_rebuild, news, update_cves,
 };
 pub use distribution::Origins;

@@ -1,6 +1,6 @@
 //! The jars of a JVM: those that it has open, even if they were replaced since, and the rest of its class path.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -106,6 +106,22 @@ impl Jvm {
         })
     }
 
+    /// The packages of the classes in its jars, such as `org/example`.
+    pub(crate) fn packages_of_jars(&self) -> BTreeSet<String> {
+        let of_jar = |jar: &Jar<Window>| {
+            // A web archive compresses its jars.
+            let stored: BTreeSet<_> = jar.nested().map(|(name, _)| name).collect();
+            let compressed = jar.names().filter(|name| name.strip_suffix(".jar").is_some() && !stored.contains(name));
+            let inner = compressed.flat_map(|name| jar.read(name)).flat_map(|content| {
+                Jar::open(&content, content.len() as u64).map(|inner| packages(&inner)).unwrap_or_default()
+            });
+            // No name of a class has a semicolon.
+            vec![packages(jar).into_iter().chain(inner).map(|package| package + ";").collect()]
+        };
+        let found = self.search("packages", &of_jar);
+        found.iter().flat_map(|(_, packages)| packages.split_terminator(';')).map(str::to_owned).collect()
+    }
+
     /// The classes in its jars that have the old code of the patch `id`.
     pub fn copies(&self, id: &str, prints: &Prints) -> Vec<(LoadedJar, String)> {
         self.search(id, &|jar| copies::find(jar, prints))
@@ -143,6 +159,20 @@ impl Jvm {
         all.sort_by(|one, other| one.0.path.cmp(&other.0.path));
         all
     }
+}
+
+/// The directory of a class.
+pub(crate) fn package(class: &str) -> &str {
+    class.rsplit_once('/').unwrap_or_default().0
+}
+
+fn packages(jar: &Jar<impl ReaderAt>) -> BTreeSet<String> {
+    let classes = jar.names().filter_map(|name| name.strip_suffix(".class")).filter(|name| !name.ends_with("-info"));
+    let on_class_path = classes.map(|class| {
+        let versioned = class.strip_prefix("META-INF/versions/").and_then(|rest| rest.split_once('/'));
+        versioned.or(class.split_once("-INF/classes/")).map_or(class, |(_, rest)| rest)
+    });
+    on_class_path.map(|class| package(class).to_owned()).collect()
 }
 
 /// What `find` gives for a jar and for the jars in it.

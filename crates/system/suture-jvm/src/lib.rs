@@ -10,6 +10,7 @@
 mod attach;
 mod class_path;
 mod jars;
+mod loaded;
 mod operation;
 mod process;
 mod record;

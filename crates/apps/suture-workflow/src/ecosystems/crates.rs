@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use suture_builder::ModuleChange;
+use suture_builder::identifiers::Crates;
 use suture_fleet_api::software::Component;
 use suture_host::Failure;
 use suture_host::pipeline::{Project, Subject};
 
 use super::{Job, Registry, Rehearsal};
-
-pub(super) struct Crates;
 
 impl Registry for Crates {
     fn name(&self) -> &'static str {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use suture_builder::{Offers, Upgrade, is_rebuild};
+use suture_builder::identifiers::Debian;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, LoadedFile};
@@ -17,13 +18,12 @@ use suture_proposal::update::Step;
 
 pub(crate) use self::archives::Archives;
 use super::{Job, Registry, Rehearsal, Sources};
+use crate::Voice;
 
 const LOG_ITEMS_MAX: usize = 200;
 /// OSV names a release by its number.
 const RELEASES: [(&str, u8); 6] =
     [("buster", 10), ("bullseye", 11), ("bookworm", 12), ("trixie", 13), ("forky", 14), ("duke", 15)];
-
-pub(super) struct Debian;
 
 impl Registry for Debian {
     fn name(&self) -> &'static str {
@@ -32,6 +32,18 @@ impl Registry for Debian {
 
     fn needs_advisories(&self) -> bool {
         false
+    }
+
+    fn look_up(&self, packages: &[&Component], archives: &mut Archives, refreshes: bool, voice: &dyn Voice) {
+        if refreshes {
+            archives.refresh(voice);
+        }
+        archives.look_up(packages.iter().map(|package| package.name.as_str()).collect());
+    }
+
+    /// The distribution tracks what its packages contain, and fixes that without changing upstream's versions.
+    fn answers_for_file(&self, package: &Component, release: &str, archives: &Archives) -> bool {
+        archives.listing(package, release).is_ok_and(|listing| listing.is_of_distribution)
     }
 
     fn find_fixes(&self, package: &Component, file: &LoadedFile, sources: &mut Sources<'_>) -> Matches {

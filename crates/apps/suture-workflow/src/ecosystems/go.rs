@@ -1,15 +1,14 @@
 //! Go modules and the standard library.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use suture_builder::ModuleChange;
+use suture_builder::identifiers::Go;
 use suture_fleet_api::software::Component;
 use suture_host::Failure;
 use suture_host::pipeline::Subject;
 
 use super::{Job, Registry, Rehearsal};
-
-pub(super) struct Go;
 
 impl Registry for Go {
     fn name(&self) -> &'static str {
@@ -36,6 +35,10 @@ impl Registry for Go {
             ModuleChange::new(&from.name, None, &format!("v{}", to.trim_start_matches('v')))
         })
         .map(Subject::Project)
+    }
+
+    fn update_template(&self, job: &Job<'_>) -> Option<PathBuf> {
+        job.program()
     }
 
     fn rehearsal(&self, job: &Job<'_>, work: &Path) -> Result<Option<Rehearsal>, Failure> {

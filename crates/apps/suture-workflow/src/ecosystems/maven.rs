@@ -5,6 +5,7 @@ use std::path::Path;
 
 use suture_advisory::incoming::FixLocation;
 use suture_builder::Release;
+use suture_builder::identifiers::Maven;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::pipeline::{PackageFix, Subject};
 use suture_host::{Failure, files};
@@ -13,8 +14,6 @@ use suture_proposal::rehearsal;
 use super::{Job, Registry, Rehearsal, package};
 use crate::machine::{scratch, write};
 use crate::supply::failure;
-
-pub(super) struct Maven;
 
 impl Registry for Maven {
     fn name(&self) -> &'static str {

@@ -37,7 +37,7 @@ impl Fixture {
     fn roots(&self) -> Vec<PathBuf> {
         let entries = fs::read_dir(self.cache.join("roots")).into_iter().flatten().flatten();
         let ours = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("greeter_"));
-        ours.map(|entry| entry.path()).filter(|path| path.is_dir()).collect()
+        ours.map(|entry| entry.path()).filter(|path| path.join("suture").is_dir()).collect()
     }
 
     /// Runs `suture` through `wrapper`, and returns its exit code and its document.

@@ -1,9 +1,10 @@
 //! The modules, crates and jars that a file contains, and the parts of it that can't be identified.
 //!
-//! Each ecosystem has one reader. The owner of a file controls all that is read here, so each read has a limit.
+//! Each ecosystem has one [`identifiers::Identifier`]. The owner of a file controls all that is read here, so each read has a limit.
 
 mod elf;
 mod go;
+pub mod identifiers;
 mod maven;
 mod rust;
 mod static_c;
@@ -11,9 +12,10 @@ mod static_c;
 use std::collections::BTreeSet;
 
 use suture_classes::jar::{Jar, ReaderAt};
-use suture_fleet_api::software::{Component, Ecosystem, Linked};
+use suture_fleet_api::software::{Component, Linked};
 
 use self::elf::Elf;
+use self::identifiers::{Content, Format, Identifier, Maven};
 pub(super) use self::maven::classifier;
 
 /// The most components of one file, and the longest name or version.
@@ -21,7 +23,7 @@ const PARTS_MAX: usize = 5000;
 const WORD_LEN_MAX: usize = 300;
 
 /// What a reader has found in a file. It always has a component or an unknown part.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct Contents {
     components: Vec<Component>,
     unknown: Vec<Unknown>,
@@ -29,7 +31,7 @@ pub struct Contents {
 }
 
 /// A part of a file that can't be identified.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct Unknown {
     /// The module or Java package. `None` stands for the whole file.
     pub part: Option<String>,
@@ -40,10 +42,10 @@ pub struct Unknown {
 }
 
 /// How an unknown part can become known.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy)]
 pub enum Remedy {
     /// The operator can state its version.
-    State(Ecosystem),
+    State(&'static dyn Identifier),
     /// No single version describes it.
     Advice(&'static str),
 }
@@ -62,8 +64,7 @@ impl Contents {
     pub fn of_elf(file: &dyn ReaderAt, len: u64) -> Self {
         let mut found = Self::blank();
         if let Some(elf) = Elf::parse(file, len) {
-            go::read(&elf, &mut found);
-            rust::read(&elf, &mut found);
+            found.read(Format::Elf(&elf));
             static_c::read(&elf, &mut found);
         }
         found.finish(Remedy::Advice(
@@ -74,8 +75,8 @@ impl Contents {
     /// Reads a jar, without the jars in it. Its own artifact comes first.
     pub fn of_jar(jar: &Jar<impl ReaderAt>, path: &str) -> Self {
         let mut found = Self::blank();
-        maven::read(jar, path, &mut found);
-        found.finish(Remedy::State(Ecosystem::Maven))
+        found.read(Format::Jar(jar, path));
+        found.finish(Remedy::State(&Maven))
     }
 
     /// Whether a program names a symbol or a library for the dynamic linker. `None` if it can't be read.
@@ -93,16 +94,22 @@ impl Contents {
         Self { components: Vec::new(), unknown: Vec::new(), linked: None }
     }
 
-    fn add(&mut self, ecosystem: Ecosystem, name: &str, version: &str) {
+    fn read(&mut self, format: Format<'_>) {
+        for identifier in identifiers::ALL {
+            identifier.read(Content(format), self);
+        }
+    }
+
+    fn add(&mut self, identifier: &'static dyn Identifier, name: &str, version: &str) {
         let is_word = |word: &str| {
             (1..=WORD_LEN_MAX).contains(&word.len())
                 && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+~:/".contains(&byte))
         };
         if !is_word(name) || !is_word(version) {
-            self.lacks(Some(name), "its recorded name or version is malformed", Remedy::State(ecosystem));
+            self.lacks(Some(name), "its recorded name or version is malformed", Remedy::State(identifier));
         } else if self.components.len() < PARTS_MAX {
             let (name, version) = (name.to_owned(), version.to_owned());
-            self.components.push(Component { ecosystem, name, version, source: String::new() });
+            self.components.push(Component { ecosystem: identifier.ecosystem(), name, version, source: String::new() });
         }
     }
 

@@ -5,8 +5,9 @@ use std::path::Path;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde::Deserialize;
+use suture_builder::identifiers::Identifier;
 use suture_builder::{Contents, Remedy, Unknown};
-use suture_fleet_api::software::{Acceptance, Component, Ecosystem, Gap, LoadedFile};
+use suture_fleet_api::software::{Acceptance, Component, Gap, LoadedFile};
 use suture_text::WrittenTime;
 use toml::Spanned;
 
@@ -124,43 +125,25 @@ impl Settings {
         for Unknown { part, reason, remedy } in unknown {
             let remedy = match remedy {
                 Remedy::Advice(advice) => advice.to_owned(),
-                Remedy::State(ecosystem) => {
-                    let entries =
-                        self.versions.iter().filter(|entry| entry.build.eq_ignore_ascii_case(&build));
-                    let stated: Vec<_> =
-                        entries.filter_map(|entry| entry.component(ecosystem, part.as_ref())).collect();
+                Remedy::State(identifier) => {
+                    let part = part.as_deref();
+                    let entries = self.versions.iter().filter(|entry| entry.build.eq_ignore_ascii_case(&build));
+                    let stated: Vec<_> = entries.filter_map(|entry| entry.component(identifier, part)).collect();
                     if !stated.is_empty() {
-                        // The reader's guess gives way.
-                        let is_guess = |known: &Component| {
-                            part.as_ref().map_or(known.name.starts_with(':'), |part| *part == known.name)
-                        };
-                        file.components.retain(|known| !is_guess(known));
-                        let at = if part.is_some() && ecosystem == Ecosystem::Maven {
-                            file.components.len()
-                        } else {
-                            0
-                        };
-                        file.components.splice(at..at, stated);
+                        identifier.replace_guess(&mut file.components, part, stated);
                         continue;
                     }
-                    template(&build, ecosystem, part.as_deref())
+                    format!(
+                        "add these lines to {FILE}: `[[version]]`, `build = \"{}\"`, {}, `version = \"VERSION\"`",
+                        *build,
+                        identifier.stated_keys(part)
+                    )
                 }
             };
             file.gaps.push(Gap::new(part.as_ref().unwrap_or(&file.path), reason, remedy));
         }
         file
     }
-}
-
-fn template(build: &str, ecosystem: Ecosystem, part: Option<&str>) -> String {
-    let name = match part {
-        Some(name) if ecosystem != Ecosystem::Maven || name.contains(':') => format!("`name = {name:?}`"),
-        Some(package) => format!("`package = {package:?}`, `name = \"GROUP:ARTIFACT\"`"),
-        None => "`name = \"GROUP:ARTIFACT\"`".to_owned(),
-    };
-    format!(
-        "add these lines to {FILE}: `[[version]]`, `build = \"{build}\"`, {name}, `version = \"VERSION\"`"
-    )
 }
 
 impl Version {
@@ -184,20 +167,10 @@ impl Version {
     }
 
     /// The stated component, if this entry is about that part of its file.
-    fn component(&self, ecosystem: Ecosystem, part: Option<&String>) -> Option<Component> {
-        let is_meant = part == self.package.as_ref() || part == Some(&self.name);
-        let is_of_ecosystem = self.name.matches(':').count() == usize::from(ecosystem == Ecosystem::Maven);
-        let version = format!(
-            "{}{}",
-            if ecosystem == Ecosystem::Go { "v" } else { "" },
-            self.number.trim_start_matches('v')
-        );
-        (is_meant && is_of_ecosystem).then(|| Component {
-            ecosystem,
-            name: self.name.clone(),
-            version,
-            source: String::new(),
-        })
+    fn component(&self, identifier: &dyn Identifier, part: Option<&str>) -> Option<Component> {
+        let is_meant = part == self.package.as_deref() || part == Some(self.name.as_str());
+        let version = identifier.stated_version(&self.name, &self.number).filter(|_| is_meant)?;
+        Some(Component { ecosystem: identifier.ecosystem(), name: self.name.clone(), version, source: String::new() })
     }
 }
 
@@ -231,17 +204,7 @@ mod tests {
     use super::*;
 
     /// A file as the first release with this format reads it.
-    const SAMPLE: &str = r#"[[version]]
-build = "AB12"
-name = "org.example:lib"
-version = "1.2"
-
-[[accept]]
-subject = "CVE-2099-1"
-reason = "Not reachable"
-until = 2027-03-31
-process = "web"
-"#;
+    const SAMPLE: &str = include_str!("../../../../../fixtures/released/scan/scan.toml");
 
     #[test]
     fn a_stated_version_holds_for_one_build() {

@@ -6,9 +6,11 @@ use std::io::{self, Read as _};
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
-use suture_builder::{Contents, Database, Ownership, Replaced};
+use suture_builder::identifiers::Installation;
+use suture_builder::{Contents, Database, Replaced};
 use suture_fleet_api::software::{Gap, LoadedFile, Service};
 use suture_jvm::{Archive, Jvm, Sources, Window};
+use suture_livepatch::maps::Mapping;
 use suture_livepatch::modules::Module;
 use suture_process::TargetProcess;
 
@@ -20,6 +22,7 @@ use super::{DELETED, debian, jars};
 /// What Suture loads into a JVM is no part of the service. It may be of another release, so its build says nothing.
 const JVM_AGENT: &str = "/suture-agent.so";
 const PATCH_IMAGE: &str = "/memfd:suture:";
+const PACKAGES_MAX: usize = 1000;
 const ACCEPT: &str = "check it with another scanner, and accept the gap in /etc/suture/scan.toml";
 
 pub(super) struct System<'s> {
@@ -61,6 +64,7 @@ impl<'s> System<'s> {
             service.files.extend(found.unwrap_or_else(|error| vec![unreadable(blank, &error)]));
         }
         service.gaps.extend(jvm.iter().flat_map(|sources| jars::gaps(sources, target.pid)));
+        service.gaps.extend(jvm.iter().flat_map(|_| classes_without_source(target)));
         service.main = jvm.as_ref().map(|sources| format!("{:.200}", sources.main)).unwrap_or_default();
         service.gaps.extend(other_code(target));
         let script = self.script(target).transpose();
@@ -89,10 +93,7 @@ impl<'s> System<'s> {
         blank: &LoadedFile,
         jvm: Option<&Sources>,
     ) -> io::Result<Vec<LoadedFile>> {
-        let mut mappings = target.mappings().iter().filter(|mapping| mapping.range.end > module.range.start);
-        let mapping = mappings
-            .find(|mapping| mapping.path.as_ref() == Some(&module.path))
-            .ok_or(io::ErrorKind::NotFound)?;
+        let mapping = first_mapping(target, module)?;
         let (file, settings) = (target.mapped_file(mapping)?, self.settings);
         let mut found = self.identify(target.pid, &blank.path, &file, mapping.deleted, || {
             let contents = Contents::of_elf(&Window::of(&file)?, file.metadata()?.len());
@@ -138,13 +139,11 @@ impl<'s> System<'s> {
         let started = debian::started(pid);
         let is_current = file.metadata().is_ok_and(|file| !debian::has_changed(&file, started));
         let replaced = (!is_current).then_some(Replaced::After(started.as_second()));
-        let ownership =
-            self.database.identify(&path, || self.digests.md5(&file).filter(|_| is_current), replaced);
-        if ownership == Ownership::Unpackaged {
-            return Err(unchecked_script(&path));
-        }
+        let md5 = &mut || self.digests.md5(&file).filter(|_| is_current);
         let mut script = LoadedFile { path, ..LoadedFile::default() };
-        debian::attribute(&mut script, ownership, !is_current);
+        if !(Installation { database: &self.database, md5, replaced }).attribute(&mut script) {
+            return Err(unchecked_script(&script.path));
+        }
         script.gaps.pop().map_or(Ok(script), Err)
     }
 
@@ -165,11 +164,12 @@ impl<'s> System<'s> {
         let mut parts = read()?.into_iter();
         let mut whole = parts.next().ok_or(io::ErrorKind::InvalidData)?;
         let replaced = is_deleted.then(|| debian::replaced(&metadata, pid));
-        debian::attribute(
-            &mut whole,
-            self.database.identify(path, || self.digests.md5(file), replaced),
-            is_deleted,
-        );
+        let installation = Installation { database: &self.database, md5: &mut || self.digests.md5(file), replaced };
+        if !installation.attribute(&mut whole) && is_deleted && whole.components.is_empty() {
+            let reason = "the file was deleted or replaced, and no installed package lists it";
+            whole.gaps.retain(|gap| gap.reason != Contents::UNIDENTIFIED);
+            whole.gaps.push(Gap::new(path, reason, debian::RESTART));
+        }
         if whole.package().is_some() {
             // The package also answers for the jars in its jar.
             for part in parts.by_ref() {
@@ -190,6 +190,33 @@ impl<'s> System<'s> {
             .filter(|rest| rest.starts_with('/'))
             .unwrap_or(path)
             .replace(DELETED, "")
+    }
+}
+
+fn first_mapping<'t>(target: &'t TargetProcess, module: &Module) -> io::Result<&'t Mapping> {
+    let mut mappings = target.mappings().iter().filter(|mapping| mapping.range.end > module.range.start);
+    Ok(mappings.find(|mapping| mapping.path.as_ref() == Some(&module.path)).ok_or(io::ErrorKind::NotFound)?)
+}
+
+/// The classes that a JVM runs although it has none of their jars open or on its class path.
+fn classes_without_source(target: &TargetProcess) -> BTreeSet<Gap> {
+    let library = target.modules.iter().find(|module| module.name.starts_with("libjvm.so"));
+    let Some((jvm, library)) = Jvm::of(target.pid).zip(library) else { return BTreeSet::new() };
+    let file = first_mapping(target, library).and_then(|mapping| target.mapped_file(mapping));
+    let gap = |package: &String| {
+        let project = package.split('/').take(3).collect::<Vec<_>>().join(".");
+        Gap::new(
+            if project.is_empty() { "(unnamed package)".to_owned() } else { suture_text::page::clean(&project) },
+            "the JVM has loaded classes of this Java package, and has no jar of it open or on its class path",
+            ACCEPT,
+        )
+    };
+    match file.and_then(|file| jvm.packages_without_source(file, library.bias)) {
+        Ok(packages) => packages.iter().take(PACKAGES_MAX).map(gap).collect(),
+        Err(error) => {
+            let reason = format!("the classes that the JVM has loaded can't be listed: {error}");
+            [Gap::new(super::name(target.pid), reason, "scan again, as root")].into()
+        }
     }
 }
 

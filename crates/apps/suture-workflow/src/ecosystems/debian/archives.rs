@@ -33,7 +33,7 @@ impl Archives {
     }
 
     /// Lets apt fetch its lists. Old ones would hide an update.
-    pub(crate) fn refresh(&mut self, voice: &dyn Voice) {
+    pub(super) fn refresh(&mut self, voice: &dyn Voice) {
         voice.step("fetching the package lists");
         let sudo: &[&str] = if is_root() { &[] } else { &["sudo"] };
         let mut apt = Command::new("env");
@@ -53,7 +53,7 @@ impl Archives {
     }
 
     /// Reads what the lists have for these packages. Without a working apt, none is listed.
-    pub(crate) fn look_up(&mut self, mut names: BTreeSet<&str>) {
+    pub(super) fn look_up(&mut self, mut names: BTreeSet<&str>) {
         names.retain(|name| is_plain(name));
         self.release = Self::release();
         self.offers = Offers::read(&self.release, &names).unwrap_or_default();
@@ -83,7 +83,7 @@ impl Archives {
         gaps
     }
 
-    pub(crate) fn listing(&self, package: &Component, release: &str) -> Result<Listing, Gap> {
+    pub(super) fn listing(&self, package: &Component, release: &str) -> Result<Listing, Gap> {
         if release != self.release {
             let reason = format!(
                 "the package is of `{release}`, and this machine has the archives of `{}`",

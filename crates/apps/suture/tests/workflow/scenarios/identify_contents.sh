@@ -15,6 +15,16 @@ identified 'gaps == ["/etc/suture/scan.toml", "example.org/goserver"] and .accep
 rm /etc/suture/scan.toml
 stop
 
+# Without a download, one advisory in the usual folder doesn't show that there are no others.
+start goserver
+advisory CVE-2099-0001 Go example.org/other 0 1.0.1
+exits 0 suture fix goserver --dry-run
+rm "$ADVISORIES/Go.zip"
+exits 1 suture fix goserver --dry-run
+prints 'only single files'
+exits 0 suture fix goserver --dry-run --advisories "$ADVISORIES"
+stop
+
 # The JVM has opened none of the libraries yet.
 java_library 1.0.0 old
 java_daemon
@@ -29,6 +39,32 @@ identified '[file("answer-1.0.0.jar") | versions[]] == ["org.example:answer 1.0.
   and (gaps | map(split("/")[-1])) == ["classes"]'
 cp lib/fat.jar server-1.0.0.jar
 identified 'gaps | any(endswith("/server-1.0.0.jar"))'
+stop
+
+# A loader has closed the jar of a class that still runs.
+java_jar plugin 1.0.0 Plugin <<< 'package org.example.plugin; public class Plugin {}'
+unzip -q plugin-1.0.0.jar Plugin.class -d org/example/plugin
+zip --quiet --recurse-paths plugin-1.0.0.jar org
+zip --quiet --delete plugin-1.0.0.jar Plugin.class
+java_jar host 1.0.0 Host << 'END'
+import java.net.*;
+
+public class Host {
+  public static void main(String[] arguments) throws Exception {
+    URLClassLoader loader = new URLClassLoader(new URL[] {new URL("file:plugin-1.0.0.jar")});
+    Class<?> plugin = loader.loadClass("org.example.plugin.Plugin");
+    new ServerSocket(7001, 1, InetAddress.getLoopbackAddress()).accept();
+    loader.close();
+    new ServerSocket(7002, 1, InetAddress.getLoopbackAddress()).accept();
+    System.out.println(plugin);
+  }
+}
+END
+start_java -cp host-1.0.0.jar Host
+identified 'gaps == [] and (file("plugin-1.0.0.jar") | versions) == ["org.example:plugin 1.0.0"]'
+: < /dev/tcp/127.0.0.1/7001
+PORT=7002 eventually listens
+identified 'gaps == ["org.example.plugin"]'
 stop
 
 c_daemon served old

@@ -3,9 +3,9 @@
 mod symbols;
 
 use suture_elf::runtime::{GoBuildInfo, GoModuleVersion};
-use suture_fleet_api::software::Ecosystem::Go;
 
 use super::elf::Elf;
+use super::identifiers::Go;
 use super::{Contents, Remedy};
 
 const SECTIONS: [&str; 3] = [".go.buildinfo", ".note.go.buildid", ".gopclntab"];
@@ -34,12 +34,12 @@ fn describe(info: &GoBuildInfo<'_>, found: &mut Contents) {
         main.sum.is_empty() && main.version.contains(".0.0-20") && !main.version.ends_with("dirty")
     };
     if let Some((main, _)) = info.module_versions().first().filter(|(main, _)| is_untagged(main)) {
-        found.lacks(Some(main.path), "it was built in a checkout without tags", Remedy::State(Go));
+        found.lacks(Some(main.path), "it was built in a checkout without tags", Remedy::State(&Go));
     }
     let has_main_module = info.modules.lines().any(|line| line.starts_with("mod\t"));
     match (info.package(), release(info.version)) {
         _ if has_main_module => {}
-        (Some(package), Some(version)) if package.starts_with("cmd/") => found.add(Go, "toolchain", &version),
+        (Some(package), Some(version)) if package.starts_with("cmd/") => found.add(&Go, "toolchain", &version),
         _ => found.lacks(
             None,
             "the Go program doesn't record its main module",
@@ -47,9 +47,9 @@ fn describe(info: &GoBuildInfo<'_>, found: &mut Contents) {
         ),
     }
     match release(info.version) {
-        Some(version) => found.add(Go, "stdlib", &version),
+        Some(version) => found.add(&Go, "stdlib", &version),
         None => {
-            found.lacks(Some("stdlib"), "the program records no released version of Go", Remedy::State(Go));
+            found.lacks(Some("stdlib"), "the program records no released version of Go", Remedy::State(&Go));
         }
     }
 }
@@ -61,7 +61,7 @@ fn add_module(module: GoModuleVersion<'_>, replacement: Option<GoModuleVersion<'
         module.version.starts_with('v') && !module.version.ends_with(NO_VERSION)
     };
     for known in [module].into_iter().chain(fork).filter(has_version) {
-        found.add(Go, known.path, known.version.trim_end_matches("+dirty").trim_end_matches(".dirty"));
+        found.add(&Go, known.path, known.version.trim_end_matches("+dirty").trim_end_matches(".dirty"));
     }
     let reason = match fork {
         Some(fork) => {
@@ -73,7 +73,7 @@ fn add_module(module: GoModuleVersion<'_>, replacement: Option<GoModuleVersion<'
         None if module.version.ends_with("dirty") => "it was built from a checkout with uncommitted changes",
         None => return,
     };
-    found.lacks(Some(module.path), reason, Remedy::State(Go));
+    found.lacks(Some(module.path), reason, Remedy::State(&Go));
 }
 
 /// Before Go 1.18, the header points to two strings. `marker` bytes at both ends are no part of the text.

@@ -9,17 +9,39 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_classes::jar::{Jar, ReaderAt};
-use suture_fleet_api::software::Ecosystem::Maven;
+use suture_classes::jar::{Jar, JarError, ReaderAt};
 
 use self::file_name::FileName;
 pub(in crate::package) use self::file_name::classifier;
+use super::identifiers::Maven;
 use super::{Contents, PARTS_MAX, Remedy};
 
 const PROPERTIES_BYTES_MAX: u64 = 64 << 10;
 const VERSION_ATTRIBUTES: [&str; 3] = ["implementation-version", "bundle-version", "version"];
 const NAME_ATTRIBUTES: [&str; 4] =
     ["implementation-title", "bundle-symbolicname", "bundle-name", "automatic-module-name"];
+
+/// A [`Jar`] with any reader.
+pub(super) trait JarFiles {
+    fn names(&self) -> Box<dyn Iterator<Item = &str> + '_>;
+    /// `None` if the file is missing, damaged or longer than `bytes_max`.
+    fn content(&self, name: &str, bytes_max: u64) -> Option<Vec<u8>>;
+    fn manifest(&self) -> Result<BTreeMap<String, String>, JarError>;
+}
+
+impl<R: ReaderAt> JarFiles for Jar<R> {
+    fn names(&self) -> Box<dyn Iterator<Item = &str> + '_> {
+        Box::new(self.names())
+    }
+
+    fn content(&self, name: &str, bytes_max: u64) -> Option<Vec<u8>> {
+        self.summary(name).filter(|(len, _)| *len <= bytes_max).and_then(|_| self.read(name).ok())
+    }
+
+    fn manifest(&self) -> Result<BTreeMap<String, String>, JarError> {
+        self.manifest()
+    }
+}
 
 #[derive(Debug, Clone)]
 struct Artifact {
@@ -43,14 +65,11 @@ struct Evidence<'j> {
     directories: BTreeSet<&'j str>,
 }
 
-pub(super) fn read(jar: &Jar<impl ReaderAt>, path: &str, found: &mut Contents) {
+pub(super) fn read(jar: &dyn JarFiles, path: &str, found: &mut Contents) {
     let damaged = |found: &mut Contents, name: &str| {
         found.lacks(None, &format!("its {name} can't be read"), Remedy::Advice("install the jar again"));
     };
-    let properties = |name: &str| {
-        jar.summary(name).filter(|(len, _)| *len <= PROPERTIES_BYTES_MAX)?;
-        Some(suture_text::properties::parse(&jar.read(name).ok()?))
-    };
+    let properties = |name: &str| Some(suture_text::properties::parse(&jar.content(name, PROPERTIES_BYTES_MAX)?));
     let mut artifacts = Vec::new();
     for name in jar
         .names()
@@ -79,15 +98,15 @@ pub(super) fn read(jar: &Jar<impl ReaderAt>, path: &str, found: &mut Contents) {
         artifacts.push(Artifact::new("org.springframework.boot", "spring-boot-loader", version));
     }
     for artifact in &artifacts {
-        found.add(Maven, &format!("{}:{}", artifact.group, artifact.name), &artifact.version);
+        found.add(&Maven, &format!("{}:{}", artifact.group, artifact.name), &artifact.version);
     }
     if let Some(reason) = doubt {
-        found.lacks(None, reason, Remedy::State(Maven));
+        found.lacks(None, reason, Remedy::State(&Maven));
     }
     for package in packages::unexplained(jar.names(), &artifacts, evidence.attribute("export-package")) {
         let reason =
             format!("{} bundles this Java package without a record of its version", evidence.file.artifact);
-        found.lacks(Some(&package), &reason, Remedy::State(Maven));
+        found.lacks(Some(&package), &reason, Remedy::State(&Maven));
     }
 }
 

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::io::{BufReader, Read as _};
 
 use serde::Deserialize;
-use suture_fleet_api::software::Ecosystem::Cargo;
 
 use super::elf::{Elf, Match};
+use super::identifiers::Crates;
 use super::{Contents, PARTS_MAX, Remedy};
 
 const RECORD: &str = ".dep-v0";
@@ -46,7 +46,7 @@ pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
         // A crate such as openssl-src runs only during the build, and leaves its C code in the program.
         let is_linked = |package: &&Package| package.kind != "build" || package.name.ends_with("-src");
         for package in record.packages.iter().filter(is_linked) {
-            found.add(Cargo, &package.name, &package.version);
+            found.add(&Crates, &package.name, &package.version);
         }
         return;
     }
@@ -69,7 +69,7 @@ pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
         }));
     }
     for (name, version) in in_panics.union(&in_debug) {
-        found.add(Cargo, name, version);
+        found.add(&Crates, name, version);
     }
     // A profile can leave out the debug information of dependencies alone.
     let covers_dependencies =

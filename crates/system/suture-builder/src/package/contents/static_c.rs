@@ -44,9 +44,8 @@ pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
 
 #[cfg(test)]
 mod tests {
-    use suture_fleet_api::software::Ecosystem;
-
     use super::super::elf::tests::file;
+    use super::super::identifiers::Crates;
     use super::*;
 
     #[test]
@@ -54,7 +53,7 @@ mod tests {
         let file = file(&[(".rodata", b"\0../crypto/evp/digest.c\0")]);
         for (name, expected) in [("openssl-sys", "openssl-sys 1, ?"), ("openssl-src", "openssl-src 1")] {
             let mut found = Contents::blank();
-            found.add(Ecosystem::Cargo, name, "1");
+            found.add(&Crates, name, "1");
             read(&Elf::parse(&file, file.len() as u64).unwrap(), &mut found);
             assert_eq!(found.summary(), expected);
         }

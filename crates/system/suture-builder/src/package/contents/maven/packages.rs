@@ -86,7 +86,10 @@ fn project(directory: &str) -> String {
     let is_moved = |at: &usize| {
         ["com", "org"].contains(&parts[*at]) || RELOCATIONS.contains(&parts[at - 1]) && is_domain(parts[*at])
     };
-    match parts[(1..parts.len() - 1).rfind(is_moved).unwrap_or(0)..] {
+    // A relocation may also drop the domain, as in `io.z.shaded.gson`.
+    let is_relocated = |at: &usize| RELOCATIONS.contains(&parts[at - 1]);
+    let start = (1..parts.len() - 1).rfind(is_moved).or_else(|| (1..parts.len()).rfind(is_relocated));
+    match parts[start.unwrap_or(0)..] {
         [domain, host, name, ..] if is_domain(domain) && HOSTS.contains(&host) => {
             format!("{domain}.{host}.{name}")
         }

@@ -60,6 +60,8 @@ fn a_record_does_not_stand_for_the_rest_of_a_jar() {
         ("web-1.jar", "io.z:web:1 io.a:b:2 io/z/A io/z/shaded/io/a/A", "io.z:web 1, io.a:b 2"),
         ("web-1.jar", "io.a:b:2 web/A io/a/A", ":web 1, io.a:b 2"),
         ("web-1.jar", "io.z:web:1 io/z/A io/z/shaded/com/google/gson/A", "io.z:web 1, ?com.google.gson"),
+        ("web-1.jar", "io.z:web:1 io/z/A io/z/shaded/gson/stream/A", "io.z:web 1, ?gson"),
+        ("web-1.jar", "io.z:web:1 io.a:gson:2 io/z/A io/z/shaded/gson/A", "io.z:web 1, io.a:gson 2"),
         (
             "kafka-reader.jar",
             "io.z:kafka-reader:1 io/z/A org/apache/kafka/A",
