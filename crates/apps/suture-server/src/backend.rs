@@ -90,6 +90,10 @@ impl Backend for Server {
         async move { self.issue(admitted.await?, &request.csr) }
     }
 
+    fn leave(&self, peer: Peer) -> impl Reply<()> {
+        self.engine.call(move |leader| leader.fleet.leave(&peer))
+    }
+
     fn desired(&self, peer: Peer) -> impl Reply<watch::Receiver<Arc<DesiredState>>> {
         self.engine.call(|leader| leader.listen(peer))
     }

@@ -67,6 +67,16 @@ impl NodeClient {
         post(&self.0, "renew", request)
     }
 
+    /// Has the server retire the node.
+    pub fn leave(&self) -> Result<()> {
+        match self.0.send(&Method::POST, &["leave"], MESSAGE, &|request| request) {
+            Err(error) if error.code == ErrorKind::NotFound => Err(error
+                .code
+                .because("the server is of an earlier release, in which only a person can retire a node")),
+            answer => answer.map(drop),
+        }
+    }
+
     /// The bundle or the statements with this SHA-256. Other content is an error.
     pub fn file(&self, digest: &str) -> Result<Vec<u8>> {
         let file = self.0.send(&Method::GET, &["files", digest], FILE, &|request| request)?;

@@ -22,6 +22,7 @@ pub(crate) fn router<B: Backend>(backend: Arc<B>) -> Router {
         .route("/v1/openapi.json", get(openapi::openapi))
         .route("/v1/join", post(nodes::join::<B>))
         .route("/v1/renew", post(nodes::renew::<B>))
+        .route("/v1/leave", post(nodes::leave::<B>))
         .route("/v1/desired", get(nodes::desired::<B>))
         .route("/v1/report", post(nodes::report::<B>))
         .route("/v1/files/{digest}", get(nodes::file::<B>))

@@ -44,6 +44,8 @@ pub trait Backend: Send + Sync + 'static {
     fn join(&self, request: JoinRequest) -> impl Reply<Issued>;
     /// Issues a node's next certificate.
     fn renew(&self, peer: Peer, request: RenewRequest) -> impl Reply<Issued>;
+    /// Retires a node at its own request.
+    fn leave(&self, peer: Peer) -> impl Reply<()>;
     /// The desired state of a node. The channel closes when it is revoked or the leader steps down.
     fn desired(&self, peer: Peer) -> impl Reply<watch::Receiver<Arc<DesiredState>>>;
     /// Takes the report of a node.

@@ -61,6 +61,9 @@ impl Backend for Echo {
     async fn renew(&self, peer: Peer, request: RenewRequest) -> Result<Issued> {
         Ok(Issued { node: peer.node, certificate: request.csr })
     }
+    async fn leave(&self, _: Peer) -> Result<()> {
+        Ok(())
+    }
     async fn desired(&self, _: Peer) -> Result<watch::Receiver<Arc<DesiredState>>> {
         self.check("good").map(|()| self.desired.lock().unwrap().subscribe())
     }

@@ -1,14 +1,15 @@
-//! Invites machines and lets them join: one under a given name, or several in a pool.
+//! Invites machines, and lets them join and leave: one under a given name, or several in a pool.
 
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{BadInput, Conflict, NotFound, Unauthenticated};
-use suture_fleet_api::act::digest;
+use suture_fleet_api::act::{Act, Command, digest};
 use suture_fleet_api::node::{BY_HOST, Peer};
 use suture_fleet_api::record::Record;
 use suture_rollout::{Input, Node};
 
 use super::Fleet;
 use crate::limits::{check_name, check_node, check_size, require};
+use crate::nodes::Standing;
 use crate::pools::{enrollment, node_name};
 
 const POOL_COUNT_MAX: u32 = 100_000;
@@ -98,6 +99,29 @@ impl Fleet {
         self.record(Record::Joined { node: node.clone(), token, key: key.to_owned() });
         self.introduce(&node);
         Ok(Peer { node, enrollment })
+    }
+
+    /// Retires a node at its own request, which may be repeated.
+    ///
+    /// The entry is that of `suture fleet retire`, so that earlier releases can read the log.
+    pub fn leave(&mut self, peer: &Peer) -> Result<(), ApiError> {
+        let node = &peer.node;
+        if self.nodes.named(node).is_ok_and(|machine| machine.standing == Standing::Retired) {
+            return Ok(());
+        }
+        require(self.nodes.of_peer(peer)?.cloned.is_none(), || {
+            Conflict.because(format!("another machine reports as {node} too, and keeps the name"))
+        })?;
+        let act = Act {
+            id: format!("leave-{:.16}", peer.enrollment),
+            reason: "`suture leave` ran on it".to_owned(),
+            command: Command::Retire(node.clone()),
+            signature: None,
+        };
+        // No principal's name has a space.
+        self.record(Record::Acted { by: format!("the node {node}"), role: "node".to_owned(), act });
+        self.introduce(node);
+        Ok(())
     }
 
     pub(super) fn apply_join(&mut self, name: &str, token: &str, key: &str) -> Option<()> {

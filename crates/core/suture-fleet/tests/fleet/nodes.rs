@@ -53,6 +53,34 @@ fn a_silent_member_outside_the_plan_holds_its_group_until_it_is_retired() {
 }
 
 #[test]
+fn a_node_that_leaves_is_not_waited_for_and_a_revoked_one_can_not_leave() {
+    let mut world = World::new(&["a", "b", "stolen"]);
+    let [leaver, stolen] = ["b", "stolen"].map(|name| world.peers.remove(name).unwrap());
+    world.act("operator", Command::Revoke("stolen".to_owned())).unwrap();
+    world.fleet.leave(&stolen).unwrap_err();
+    world.act("operator", Command::Retire("stolen".to_owned())).unwrap();
+    world.start("fix", "").unwrap();
+    world.run(15);
+    assert_ne!(world.view("fix").summary.state, Completed);
+    world.fleet.leave(&leaver).unwrap();
+    world.run(1);
+    world.restart(0, 1);
+    world.fleet.leave(&leaver).unwrap();
+    world.fleet.admit(&leaver).unwrap_err();
+    world.run(60);
+    assert_eq!((world.view("fix").summary.state, world.view("fix").summary.targets), (Completed, 1));
+    assert_eq!(
+        world.texts("operator.retire")[1..],
+        ["the node b (node) retired b: `suture leave` ran on it"]
+    );
+
+    // Its old certificate has no say about the next machine with that name.
+    let token = world.invite("b");
+    world.fleet.join(&token, "new key").unwrap();
+    world.fleet.leave(&leaver).unwrap_err();
+}
+
+#[test]
 fn the_longest_report_is_heard_and_fits_into_the_log() {
     let mut world = World::new(&["a", "b"]);
     world.start("fix", "").unwrap();

@@ -44,6 +44,17 @@ pub(super) async fn renew<B: Backend>(
     Ok(Json(backend.renew(peer, json(body, CSR_BYTES_MAX).await?).await?))
 }
 
+/// Retires the node. It may be repeated.
+#[utoipa::path(post, path = "/v1/leave", security(("node" = [])), responses((status = OK, body = Object)))]
+pub(super) async fn leave<B: Backend>(
+    backend: State<Arc<B>>,
+    caller: Extension<Arc<Caller>>,
+) -> Result<Json<serde_json::Value>> {
+    let (peer, _) = caller.node()?;
+    backend.leave(peer).await?;
+    Ok(Json(serde_json::json!({})))
+}
+
 #[derive(Deserialize)]
 pub(super) struct Known {
     /// The version of the desired state that the node has.

@@ -14,7 +14,7 @@ use super::{events, nodes, operators, proposals};
 #[openapi(
     info(title = "Suture", description = "Rolls live patches out over a fleet."),
     paths(
-        openapi, nodes::join, nodes::renew, nodes::desired, nodes::report, nodes::file,
+        openapi, nodes::join, nodes::renew, nodes::leave, nodes::desired, nodes::report, nodes::file,
         operators::info, operators::identity, operators::act, operators::upload_bundle,
         operators::upload_statements, operators::fleet, operators::rollout, operators::log,
         operators::signer, operators::exposure, operators::export, operators::metrics, events::events,
