@@ -24,6 +24,7 @@ const LAST_SOAK: u64 = 30;
 /// What is known of the nodes of a plan.
 #[derive(Debug, Default)]
 pub struct Nodes<'a> {
+    count: usize,
     sources: Vec<&'a Sources>,
     /// The most that the services of one of them use.
     usage: BTreeMap<&'a String, u64>,
@@ -51,6 +52,7 @@ impl<'a> Nodes<'a> {
         }
         let idle = software.idle.iter().filter(|(_, nodes)| has_one(nodes)).map(|(signal, _)| signal);
         Self {
+            count: names.len(),
             sources: sources.iter().filter(|own| has_one(&own.nodes)).collect(),
             usage,
             idle: idle.collect(),
@@ -140,13 +142,15 @@ impl Plan {
         nodes.require_groups()?;
         let soak = soak.as_secs().max(1);
         let labels = Table::from_iter([(Proposal::label(subject), RUNS.into())]);
+        // A quarter of three or four nodes is the first node alone, which would leave that stage empty.
+        let second = if (3..=4).contains(&nodes.count) { 50 } else { 25 };
         let mut file = File {
             version: 1,
             settings: Table::from_iter([("labels".to_owned(), labels.into())]),
-            // A quarter may be the first node alone today, but more nodes can join before the approval.
+            // Two nodes need no second stage today, but more nodes can join before the approval.
             stage: vec![
                 Stage::Count { count: 1, soak: seconds(soak) },
-                Stage::Percent { percent: 25, soak: seconds(soak) },
+                Stage::Percent { percent: second, soak: seconds(soak) },
                 Stage::Percent { percent: 100, soak: seconds(soak.min(LAST_SOAK)) },
             ],
             gate: Vec::new(),

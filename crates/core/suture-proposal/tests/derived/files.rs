@@ -56,6 +56,22 @@ fn the_plan_gates_each_signal_or_says_why_not() {
 }
 
 #[test]
+fn the_second_stage_adds_a_node_in_a_small_fleet() {
+    let update = Update {
+        targets: vec![Target { path: "/web".into(), build: "old".into(), steps: Vec::new() }],
+        ..Update::default()
+    };
+    for (count, percent) in [(3, 50), (4, 50), (5, 25)] {
+        let files = vec![LoadedFile { build: "old".into(), ..LoadedFile::default() }];
+        let nodes = (0..count).map(|number| format!("n{number}")).collect();
+        let services = vec![ServiceView { service: Service { files, ..Service::default() }, nodes }];
+        let software = SoftwareView { services, idle: [].into(), unlisted: Vec::new() };
+        let plan = Plan::derive("web", Duration::from_mins(2), &Nodes::of(&update, &software, &[])).unwrap();
+        assert_eq!(plan.lines()[1], format!("stage: {percent} % of the nodes, watched for 120s"));
+    }
+}
+
+#[test]
 fn the_reviewer_sees_every_key_of_a_written_plan() {
     let text = "version = 1\ndeadline = { at = 2030-01-01T00:00:00Z }\n[[stage]]\ncount = 1\nsoak = '1s'\ndark = true\n\
                 [[gate]]\nname = 'a: b'\ncompare = 'errors'\nmin_requests = 1\naction = 'hold'\nratio = 99";
