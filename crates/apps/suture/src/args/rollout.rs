@@ -147,6 +147,29 @@ pub(crate) enum SteerCommand {
     },
 }
 
+impl SteerCommand {
+    /// The rollout and the reason.
+    pub(crate) fn args(&self) -> &SteerArgs {
+        match self {
+            Self::Start(args)
+            | Self::Pause(args)
+            | Self::Hold(args)
+            | Self::Resume(args)
+            | Self::Abort(args)
+            | Self::CallOff(args)
+            | Self::Promote { args, .. }
+            | Self::Waive { args, .. }
+            | Self::Rollback { args, .. }
+            | Self::Rescue { args, .. }
+            | Self::Replace { args, .. }
+            | Self::Arm(PointArgs { args, .. })
+            | Self::Activate(PointArgs { args, .. })
+            | Self::Skip(MemberArgs { args, .. })
+            | Self::Retry(MemberArgs { args, .. }) => args,
+        }
+    }
+}
+
 /// How strictly a plan is held against the fleet.
 #[derive(Debug, Args)]
 pub(crate) struct FitArgs {

@@ -12,7 +12,7 @@ use serde_json::json;
 use suture_fleet_api::act::{Command, Steering};
 use suture_fleet_api::view::RolloutView;
 use suture_host::Failure;
-use suture_text::page::{INDENT, Page, Tone, clean};
+use suture_text::page::{INDENT, Page, Tone, clean, listed};
 use suture_transport::OperatorClient;
 
 use super::connection::{Connection, document};
@@ -35,12 +35,52 @@ pub(super) fn run(args: &RolloutArgs, console: &Console) -> Result<Exit, Failure
             Ok(Exit::Done)
         }
         RolloutCommand::Status(rollout) => {
-            let view = view(&connect()?, rollout)?;
+            let server = connect()?;
+            let view = by_any_name(&server, rollout, console, &|rollout| view(&server, rollout))?;
             console.answer(&document(&view), |look| status::text(&view, look, status::Detail::Full))?;
             Ok(Exit::Done)
         }
-        RolloutCommand::Watch(rollout) => watch::run(connect()?, rollout, args.connection.timeout, console),
-        RolloutCommand::Steer(command) => steer(&connect()?, command, console),
+        RolloutCommand::Watch(rollout) => {
+            let server = connect()?;
+            let name =
+                by_any_name(&server, rollout, console, &|rollout| view(&server, rollout))?.summary.name;
+            watch::run(server, &RolloutName { name }, args.connection.timeout, console)
+        }
+        RolloutCommand::Steer(command) => {
+            let server = connect()?;
+            by_any_name(&server, &command.args().rollout, console, &|rollout| {
+                steer(&server, command, rollout, console)
+            })
+        }
+    }
+}
+
+/// If no rollout has the name, it may be the package or a vulnerability of a proposal, as for `suture approve`.
+fn by_any_name<T>(
+    server: &Connection<'_>,
+    given: &RolloutName,
+    console: &Console,
+    run: &dyn Fn(&RolloutName) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let failure = match run(given) {
+        Err(failure) if failure.code == "not-found" => failure,
+        result => return result,
+    };
+    let Ok(fleet) = server.ask(OperatorClient::fleet) else { return Err(failure) };
+    let (word, exists) =
+        (&given.name, |name: &String| fleet.rollouts.iter().any(|rollout| rollout.name == *name));
+    let meant = fleet.proposals.iter().map(|known| &known.proposal).filter(|proposal| {
+        proposal.vulnerabilities.iter().chain([&proposal.subject]).any(|name| name.eq_ignore_ascii_case(word))
+            || proposal.follows.is_some() && suture_proposal::restart::is_of(&proposal.subject, word)
+    });
+    match meant.map(|proposal| proposal.name.clone()).filter(exists).collect::<Vec<_>>().as_slice() {
+        names if names.is_empty() || exists(word) => Err(failure),
+        [name] => {
+            console.note(&format!("the rollout for {word} is {name}"));
+            run(&RolloutName { name: name.clone() })
+        }
+        names => Err(Failure::usage(format!("several rollouts are for `{word}`"))
+            .help(format!("name one of {}", listed(names, 8)))),
     }
 }
 
@@ -48,46 +88,51 @@ fn view(server: &Connection<'_>, rollout: &RolloutName) -> Result<RolloutView, F
     server.ask(|client, login| client.rollout(login, &rollout.name))
 }
 
-fn steer(server: &Connection<'_>, command: &SteerCommand, console: &Console) -> Result<Exit, Failure> {
-    let (args, request) = match command {
-        SteerCommand::Start(args) => (args, Steering::Start),
-        SteerCommand::Pause(args) => (args, Steering::Pause),
-        SteerCommand::Hold(args) => (args, Steering::Hold),
-        SteerCommand::Resume(args) => (args, Steering::Resume),
-        SteerCommand::Abort(args) => (args, Steering::Abort),
-        SteerCommand::Promote { args, stage: Some(stage) } => (args, Steering::Promote(*stage)),
-        SteerCommand::Promote { args, stage: None } => {
-            (args, Steering::Promote(view(server, &args.rollout)?.summary.stage))
+fn steer(
+    server: &Connection<'_>,
+    command: &SteerCommand,
+    named: &RolloutName,
+    console: &Console,
+) -> Result<Exit, Failure> {
+    let args = command.args();
+    let has_reason = !args.reason.text.trim().is_empty();
+    let request = match command {
+        SteerCommand::Start(_) => Steering::Start,
+        SteerCommand::Pause(_) => Steering::Pause,
+        SteerCommand::Hold(_) => Steering::Hold,
+        SteerCommand::Resume(_) => Steering::Resume,
+        SteerCommand::Abort(_) => Steering::Abort,
+        SteerCommand::Promote { stage: Some(stage), .. } => Steering::Promote(*stage),
+        SteerCommand::Promote { stage: None, .. } => Steering::Promote(view(server, named)?.summary.stage),
+        SteerCommand::Waive { gate, .. } => Steering::Waive(gate.clone()),
+        SteerCommand::Rollback { now: true, .. } => Steering::RollBackNow,
+        SteerCommand::Rollback { from_stage, .. } => Steering::RollBack(*from_stage),
+        SteerCommand::Arm(PointArgs { at, .. }) => {
+            Steering::Arm(consensus::terms(&view(server, named)?, at)?)
         }
-        SteerCommand::Waive { args, gate } => (args, Steering::Waive(gate.clone())),
-        SteerCommand::Rollback { args, now: true, .. } => (args, Steering::RollBackNow),
-        SteerCommand::Rollback { args, from_stage, .. } => (args, Steering::RollBack(*from_stage)),
-        SteerCommand::Arm(PointArgs { args, at }) => {
-            (args, Steering::Arm(consensus::terms(&view(server, &args.rollout)?, at)?))
+        SteerCommand::Activate(PointArgs { at, .. }) => {
+            Steering::Activate(consensus::terms(&view(server, named)?, at)?)
         }
-        SteerCommand::Activate(PointArgs { args, at }) => {
-            (args, Steering::Activate(consensus::terms(&view(server, &args.rollout)?, at)?))
-        }
-        SteerCommand::CallOff(args) => (args, Steering::CallOff),
-        SteerCommand::Skip(MemberArgs { args, .. }) if args.reason.text.trim().is_empty() => {
+        SteerCommand::CallOff(_) => Steering::CallOff,
+        SteerCommand::Skip(_) if !has_reason => {
             return Err(Failure::usage("a node is skipped only with a reason").help("give --reason TEXT"));
         }
-        SteerCommand::Skip(MemberArgs { args, node }) => (args, Steering::Skip(node.clone())),
-        SteerCommand::Retry(MemberArgs { args, node }) => (args, Steering::Retry(node.clone())),
-        SteerCommand::Rescue { args, .. } if args.reason.text.trim().is_empty() => {
+        SteerCommand::Skip(MemberArgs { node, .. }) => Steering::Skip(node.clone()),
+        SteerCommand::Retry(MemberArgs { node, .. }) => Steering::Retry(node.clone()),
+        SteerCommand::Rescue { .. } if !has_reason => {
             return Err(Failure::usage("nodes are rescued only with a reason").help("give --reason TEXT"));
         }
-        SteerCommand::Rescue { args, nodes } => (args, Steering::Rescue(nodes.clone())),
-        SteerCommand::Replace { args, plan: path, fit } => {
+        SteerCommand::Rescue { nodes, .. } => Steering::Rescue(nodes.clone()),
+        SteerCommand::Replace { plan: path, fit, .. } => {
             // The deadline may have passed while the rollout ran, so it is left alone.
             let (plan, file) = plan::read(path)?;
             for warning in fit::hold(path, &file, &server.ask(OperatorClient::fleet)?, fit)?.warnings {
                 console.note(&warning);
             }
-            (args, Steering::Replace { parent: view(server, &args.rollout)?.plan, plan })
+            Steering::Replace { parent: view(server, named)?.plan, plan }
         }
     };
-    let rollout = args.rollout.name.clone();
+    let rollout = named.name.clone();
     let done = done(&rollout, &request);
     if !matches!(request, Steering::RollBack(_) | Steering::RollBackNow) {
         return server.act_and_answer(Command::Steer { rollout, request }, &args.reason, &done);
@@ -95,7 +140,7 @@ fn steer(server: &Connection<'_>, command: &SteerCommand, console: &Console) -> 
     let command = Command::Steer { rollout, request };
     let id = server.act(command.clone(), &args.reason)?;
     // The rollback has begun, whatever becomes of this question.
-    let warnings = view(server, &args.rollout).map_or_else(
+    let warnings = view(server, named).map_or_else(
         |failure| vec![format!("it is not known which other fixes this affects: {}", failure.in_one_line())],
         |view| view.on_rollback,
     );
