@@ -36,7 +36,7 @@ approves() {
   soon says ann@office 'suture exposure && echo all closed' 'all closed'
 }
 
-joins() { types "ann@node$1" "$node_line" 0 "joined as node$1-" ":$port" "${group:+_port $group}"; }
+joins() { types "ann@node$1" "$node_line" 0 "joined as node$1-" ":$port" "${group:+- $group}"; }
 
 team() {
   local number

@@ -17,7 +17,7 @@ use crate::{StateDirectory, others_may_write};
 const WITHDRAWN_MAX: usize = 64;
 const WITHDRAWN_BYTES_MAX: u64 = 256 << 20;
 
-fn file(state: &StateDirectory) -> PathBuf {
+pub(crate) fn file(state: &StateDirectory) -> PathBuf {
     state.fleet().join("orders.json")
 }
 

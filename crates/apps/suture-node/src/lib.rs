@@ -16,6 +16,7 @@ mod assignments;
 mod catalog;
 mod control;
 mod data;
+mod departure;
 mod driver;
 mod exits;
 mod inputs;
@@ -38,6 +39,7 @@ mod worker;
 mod workers;
 
 pub use control::{retry, status};
+pub use departure::{DepartingNode, STATE_ENTRIES};
 pub use link::LinkStatus;
 pub use local::LocalUpdate;
 pub use messages::Running;
@@ -83,6 +85,11 @@ impl StateDirectory {
         self.0.join("fleet")
     }
 
+    /// The node's key and certificate.
+    fn identity(&self) -> PathBuf {
+        self.fleet().join("identity.json")
+    }
+
     /// The bundles and statements from the server.
     fn assigned(&self) -> PathBuf {
         self.fleet().join("bundles")
@@ -100,7 +107,12 @@ impl StateDirectory {
 
     /// Both versions of the full update in the bundle with this digest.
     fn update(&self, bundle: &str) -> PathBuf {
-        self.fleet().join("updates").join(bundle)
+        self.updates().join(bundle)
+    }
+
+    /// The directories of all full updates. A worker locks it while it installs one.
+    fn updates(&self) -> PathBuf {
+        self.fleet().join("updates")
     }
 
     /// The datastore of the TUF client.

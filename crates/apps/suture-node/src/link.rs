@@ -27,6 +27,7 @@ use suture_transport::{Endpoint, NodeClient};
 use suture_trust::Digest;
 
 use self::identity::Identity;
+pub(crate) use self::identity::stored_certificate;
 pub use self::status::LinkStatus;
 use crate::StateDirectory;
 use crate::problems::Problems;

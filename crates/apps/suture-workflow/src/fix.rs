@@ -1,8 +1,9 @@
 //! `suture fix`: closes the vulnerabilities of one machine that has no trust root.
 
-mod installed;
-mod keeper;
+pub(crate) mod installed;
+pub(crate) mod keeper;
 mod proofs;
+mod refusals;
 mod restart;
 mod selection;
 
@@ -26,12 +27,14 @@ pub use self::installed::undo as undo_restarts;
 use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
 use self::proofs::Proofs;
+pub use self::refusals::Reasons;
 pub use self::restart::{Restart, RestartState};
 use self::selection::{Scope, await_start, names, unknown};
 use crate::Voice;
-use crate::machine::{daemons, require_root};
+use crate::machine::{daemons, footprint, require_root};
 use crate::patches::make::{Maker, obstacle};
 use crate::patches::{Supply, rehearse};
+use crate::prerequisites::{MissingTools, unsupported_go};
 use crate::scan::report::{Report, Row};
 use crate::scan::{Data, Scanned, Scanner, introduced};
 use suture_proposal::advisories::Advisories;
@@ -92,6 +95,12 @@ pub struct Finding {
     pub packages: BTreeSet<String>,
     /// What has become of its vulnerabilities. Those that are missing have yet to be built.
     pub fates: Fates,
+    /// Why an earlier build has left open some of those that have yet to be built.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub refused_before: Reasons,
+    /// The programs that its build needs and this machine lacks.
+    #[serde(skip_serializing_if = "MissingTools::is_empty")]
+    pub missing_tools: MissingTools,
 }
 
 impl Finding {
@@ -255,6 +264,8 @@ impl Request<'_> {
                     });
                 }
             }
+            finding.refused_before = refusals::of(&finding.update);
+            finding.refused_before.retain(|id, _| !finding.fates.contains_key(id));
             survey.updates.push(finding);
         }
         survey.restarts = self.offers(&survey);
@@ -270,7 +281,8 @@ impl Request<'_> {
             .filter(|file| builds.contains(&file.build) && file.replaced_by.as_ref() != Some(&update.to))
             .filter_map(|file| Some(file.package()?.name.clone()))
             .collect();
-        let mut finding = Finding { update, processes, packages, fates: Fates::new() };
+        let (fates, refused_before, missing_tools) = Default::default();
+        let mut finding = Finding { update, processes, packages, fates, refused_before, missing_tools };
         if let Some(fates) = keeper.in_force(&finding.update, &finding.daemons()) {
             return Finding { fates, ..finding };
         }
@@ -286,7 +298,8 @@ impl Request<'_> {
             .iter()
             .flat_map(|target| target.steps.iter().map(move |step| (target, step)))
         {
-            match obstacle(target, step, self.supply).or(grouped.clone()) {
+            match unsupported_go(target, running).or(obstacle(target, step, self.supply)).or(grouped.clone())
+            {
                 Some(why) => merge(&mut finding.fates, step.all(&Fate::Open(why))),
                 None => {
                     for id in &step.holes {
@@ -299,6 +312,12 @@ impl Request<'_> {
             }
         }
         finding.fates.retain(|id, _| !tried.contains(id));
+        if !tried.is_empty() && keeper.bundle_for(&finding.update).is_none() {
+            finding.missing_tools = MissingTools::to_build(&finding.update, self.supply);
+            if let Some(why) = finding.missing_tools.obstacle() {
+                finding.fates.extend(tried.into_iter().map(|id| (id, Fate::Open(why.clone()))));
+            }
+        }
         finding
     }
 
@@ -313,7 +332,9 @@ impl Request<'_> {
 
     /// Builds and applies each update that is due, and waits for the end of its probation.
     pub fn carry_out(&self, survey: &mut Survey, voice: &dyn Voice) -> Result<(), Failure> {
+        let _lock = footprint::lock_to_install()?;
         for finding in survey.updates.iter_mut().filter(|own| own.is_due()) {
+            finding.refused_before.clear();
             let update = &finding.update;
             let mut probed = Probed::default();
             let (bundle, fates) = if let Some(kept) = Keeper::read()?.bundle_for(update) {
@@ -328,6 +349,7 @@ impl Request<'_> {
                 };
                 let made = maker.make(update)?;
                 Proofs::remember(update, &made.fates)?;
+                refusals::remember(update, &made.fates)?;
                 if made.deltas.is_empty() {
                     finding.fates = made.fates;
                     continue;

@@ -4,6 +4,7 @@
 //!  fix:      processes ─► scan ─► make ─► bundle ─► an agent of its own
 //!  propose:  the fleet's software ─► scan ─► make ─► bundle ─► rehearse ─► sign ─► server
 //!  approve:  server ─► page ─► make again ─► sign ─► rollout
+//!  leave:    patches and files ─► stop the agents ─► tell the server ─► remove
 //! ```
 //!
 //! `suture-proposal` derives the files. Builds and rehearsals run in child processes with typed
@@ -14,13 +15,17 @@ pub mod check;
 pub mod connection;
 mod ecosystems;
 pub mod fix;
+pub mod leave;
 mod machine;
 pub mod patches;
+pub mod prerequisites;
 mod recipes;
 pub mod scan;
 mod supply;
 pub mod team;
 mod updates;
+
+pub use machine::footprint;
 
 /// How work that takes long speaks to the user.
 pub trait Voice {

@@ -93,6 +93,7 @@ pub(crate) enum Command {
         builder: bool,
     },
     Join(short_way::JoinArgs),
+    Leave(short_way::LeaveArgs),
     Propose(short_way::ProposeArgs),
     Approve(short_way::ApproveArgs),
     People(short_way::PeopleArgs),

@@ -92,6 +92,8 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         // The agent records each of its operations separately.
         | Command::Agent(_)
         | Command::Fix(_)
+        // It records itself after its question.
+        | Command::Leave(_)
         // The server has a log of its own.
         | Command::Server(_)
         | Command::Completions(_)

@@ -68,6 +68,7 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
         Command::Init(args) => short_way::setup::init(args, console),
         Command::InitServices { builder } => short_way::setup::install(*builder, console),
         Command::Join(args) => short_way::setup::join(args, console),
+        Command::Leave(args) => short_way::leave::run(args, console),
         Command::Propose(args) => short_way::propose::run(args, console),
         Command::Approve(args) => short_way::approve::run(args, console),
         Command::People(args) => short_way::people::run(args, console),

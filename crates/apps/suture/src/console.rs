@@ -8,7 +8,7 @@ use clap::ColorChoice;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde::Serialize;
 use suture_host::Failure;
-use suture_text::page::{Look, clean};
+use suture_text::page::{Look, Page, clean};
 
 use crate::exit::Exit;
 use crate::failure;
@@ -121,6 +121,14 @@ impl Console {
         let word = if self.colour_for(&stderr) { "\x1b[1;33mnote:\x1b[0m" } else { "note:" };
         // The answer does not depend on notes, so a write error is ignored.
         let _ = writeln!(stderr.lock(), "{word} {}", clean(text));
+    }
+
+    /// Prints a page to stderr, for a command whose stdout is for its answer alone.
+    pub(crate) fn preface(&self, fill: impl FnOnce(&mut Page)) {
+        let mut page = Page::new(Look { colour: self.colour_for(&io::stderr()), ..self.look() });
+        fill(&mut page);
+        // The answer does not depend on it, so a write error is ignored.
+        let _ = writeln!(io::stderr(), "{}", page.finish());
     }
 
     /// The width and colours of stdout.

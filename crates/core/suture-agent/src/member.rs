@@ -17,6 +17,7 @@ mod groups;
 mod hand_over;
 mod inventory;
 mod messages;
+mod obligations;
 mod progress;
 mod telling;
 mod update;
@@ -35,6 +36,7 @@ pub use self::messages::{
     Answers, Baseline, Checkpoint, DataJob, DataResult, Event, Files, Questions, Service, Task, UpdateJob,
     UpdateResult, UpdateStep,
 };
+pub use self::obligations::Obligation;
 pub use self::telling::Telling;
 use self::view::View;
 use crate::machine::{Agent, Harm};

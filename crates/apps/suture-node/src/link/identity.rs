@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fs::Permissions;
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -43,6 +43,24 @@ struct Certified {
     token: Digest,
 }
 
+impl Stored {
+    fn read(path: &Path) -> Result<Self, Failure> {
+        if !files::may_exist(path) {
+            return Ok(Self::default());
+        }
+        serde_json::from_str(&files::read_text(path, "the node's key")?).map_err(|why| {
+            Failure::usage(format!("`{}` is damaged", path.display()))
+                .why(&why)
+                .help(format!("remove it, and {INVITE}"))
+        })
+    }
+}
+
+/// The node's certificate and its key, if it has joined.
+pub(crate) fn stored_certificate(state: &StateDirectory) -> Result<Option<(Issued, String)>, Failure> {
+    Ok(Stored::read(&state.identity())?.current.map(|current| (current.issued, current.key)))
+}
+
 pub(super) struct Identity {
     endpoint: Endpoint,
     token_file: Option<PathBuf>,
@@ -63,15 +81,8 @@ impl Identity {
             Failure::usage(format!("the server's address or `{}` can't be used", server.ca.display()))
                 .why(&why)
         })?;
-        let path = state.fleet().join("identity.json");
-        let mut stored = Stored::default();
-        if files::may_exist(&path) {
-            stored = serde_json::from_str(&files::read_text(&path, "the node's key")?).map_err(|why| {
-                Failure::usage(format!("`{}` is damaged", path.display()))
-                    .why(&why)
-                    .help(format!("remove it, and {INVITE}"))
-            })?;
-        }
+        let path = state.identity();
+        let stored = Stored::read(&path)?;
         let identity = Self {
             endpoint,
             token_file: server.token_file.clone(),

@@ -11,10 +11,10 @@ use suture_proposal::daemons::written;
 use toml::Table;
 
 use crate::Voice;
-use crate::machine::{daemons, require_root, write};
+use crate::machine::{daemons, footprint, require_root, write};
 
-const DIRECTORY: &str = "/var/lib/suture/fix/updates";
-const BUNDLE: &str = "update.bundle";
+pub(crate) const DIRECTORY: &str = "/var/lib/suture/fix/updates";
+pub(crate) const BUNDLE: &str = "update.bundle";
 const RULE: &str = "service.toml";
 
 /// The directory of one update. Its name begins with the time.
@@ -50,6 +50,7 @@ pub(super) fn install(name: &str, rule: Table, bundle: &[u8]) -> Result<(), Stri
 /// Restarts the daemon that a word names, or any, with the files from before its last update. Returns what was done.
 pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec<String>, Failure> {
     require_root("fix")?;
+    let _lock = footprint::lock_to_install()?;
     let mut all: Vec<_> = fs::read_dir(DIRECTORY)
         .into_iter()
         .flatten()

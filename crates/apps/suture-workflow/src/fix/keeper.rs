@@ -16,10 +16,10 @@ use suture_trust::Probed;
 use toml::{Table, Value};
 
 use crate::Voice;
+use crate::machine::footprint::FIX_STATE;
 use crate::machine::units::FIX;
 use crate::machine::{wait, write};
 
-const DIRECTORY: &str = "/var/lib/suture/fix";
 /// How long the agent may try a busy process.
 const PATIENCE: Duration = Duration::from_mins(1);
 
@@ -40,14 +40,14 @@ struct Kept {
 }
 
 fn path(name: &str) -> PathBuf {
-    Path::new(DIRECTORY).join(name)
+    Path::new(FIX_STATE).join(name)
 }
 
-pub(super) fn bundles() -> PathBuf {
+pub(crate) fn bundles() -> PathBuf {
     path("bundles")
 }
 
-fn state() -> StateDirectory {
+pub(crate) fn state() -> StateDirectory {
     StateDirectory(path("state"))
 }
 
@@ -275,7 +275,7 @@ impl Keeper {
     fn store(&self, voice: &dyn Voice) -> Result<(), Failure> {
         let rules = written("patch", &self.patches.iter().map(|kept| kept.rule.clone()).collect::<Vec<_>>());
         let head = format!(
-            "# Written by `suture fix`.\nversion = 1\nfolder = \"{DIRECTORY}/bundles\"\nunverified = true\n"
+            "# Written by `suture fix`.\nversion = 1\nfolder = \"{FIX_STATE}/bundles\"\nunverified = true\n"
         );
         write(&path("agent.toml"), 0o644, head + &rules)?;
         if suture_node::status(&state()).is_err() {

@@ -17,7 +17,7 @@ use toml::Table;
 use super::selection::chosen;
 use super::{Request, Survey, installed};
 use crate::Voice;
-use crate::machine::daemons;
+use crate::machine::{daemons, footprint};
 use crate::patches::make::Maker;
 use crate::patches::{reason, rehearse};
 use crate::scan::Data;
@@ -115,6 +115,7 @@ impl Request<'_> {
         command: Option<&str>,
         voice: &dyn Voice,
     ) -> Result<(), Failure> {
+        let _lock = footprint::lock_to_install()?;
         let (mut planned, mut ready) = (self.planned(survey), Vec::new());
         let offered = planned
             .iter_mut()

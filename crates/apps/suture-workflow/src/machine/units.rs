@@ -10,16 +10,21 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use suture_host::{Failure, files};
 use suture_os::command::{Leftovers, succeed};
+use suture_trust::Digest;
 
 use super::write;
 
+const THIS_PROGRAM: &str = "/proc/self/exe";
 const PACKAGED: &str = "/usr/bin/suture";
 /// A unit must not run a file that a user can change or remove.
-const INSTALLED: &str = "/usr/local/bin/suture";
+pub(crate) const INSTALLED: &str = "/usr/local/bin/suture";
+/// The SHA-256 of the copy at [`INSTALLED`]. An operator may have installed the program there too.
+pub(crate) const COPY_RECORD: &str = "/var/lib/suture/copied-program.sha256";
+pub(crate) const UNIT_DIRECTORY: &str = "/etc/systemd/system";
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(crate) struct Unit {
-    name: &'static str,
+    pub(crate) name: &'static str,
     arguments: &'static str,
     text: &'static str,
 }
@@ -46,14 +51,14 @@ pub(crate) const FIX: Unit = Unit {
 };
 
 /// As `sd_booted(3)` finds it out.
-fn has_systemd() -> bool {
+pub(crate) fn has_systemd() -> bool {
     Path::new("/run/systemd/system").is_dir()
 }
 
 impl Unit {
     /// Starts it, or starts it again with its present settings.
     pub(crate) fn start(&self) -> Result<(), Failure> {
-        let (name, program) = (self.name, program()?);
+        let program = program()?;
         if !has_systemd() {
             self.stop()?;
             let spawn = || {
@@ -65,16 +70,56 @@ impl Unit {
             let child = spawn().map_err(|error| self.failed(&error))?;
             return write(&self.pid_file(), 0o644, child.id().to_string());
         }
-        if program != PACKAGED || !Path::new(&format!("/lib/systemd/system/{name}.service")).exists() {
-            let start = format!("ExecStart={program} {}", self.arguments);
-            let lines: Vec<_> = self
-                .text
-                .lines()
-                .map(|line| if line.starts_with("ExecStart=") { &start } else { line })
-                .collect();
-            write(Path::new(&format!("/etc/systemd/system/{name}.service")), 0o644, lines.join("\n") + "\n")?;
+        if self.file_for(Some(program)) == self.file() {
+            write(&self.file(), 0o644, self.text_for(program))?;
         }
         self.systemctl(&["enable"]).and_then(|()| self.systemctl(&["restart"]))
+    }
+
+    /// Undoes [`Self::stop`], and leaves the unit's file as it is.
+    pub(crate) fn resume(&self) -> Result<(), Failure> {
+        if has_systemd() { self.systemctl(&["enable", "--now"]) } else { self.start() }
+    }
+
+    /// The file that is written for it.
+    pub(crate) fn file(&self) -> PathBuf {
+        format!("{UNIT_DIRECTORY}/{}.service", self.name).into()
+    }
+
+    fn packaged_file(&self) -> PathBuf {
+        format!("/lib/systemd/system/{}.service", self.name).into()
+    }
+
+    /// The file by which it runs this program. The packaged program may have a packaged unit.
+    pub(crate) fn file_for(&self, program: Option<&str>) -> PathBuf {
+        Some(self.packaged_file())
+            .filter(|file| program == Some(PACKAGED) && file.exists())
+            .unwrap_or(self.file())
+    }
+
+    /// Whether systemd has a file for it.
+    pub(crate) fn is_known(&self) -> bool {
+        has_systemd() && (self.file().is_file() || self.packaged_file().is_file())
+    }
+
+    fn text_for(&self, program: &str) -> String {
+        let start = format!("ExecStart={program} {}", self.arguments);
+        let lines = self.text.lines().map(|line| if line.starts_with("ExecStart=") { &start } else { line });
+        lines.collect::<Vec<_>>().join("\n") + "\n"
+    }
+
+    /// Whether its file has the directives that [`Self::start`] writes. Releases may differ in their wording.
+    pub(crate) fn is_unedited(&self) -> bool {
+        let directives = |text: &str| -> Vec<String> {
+            let counts =
+                |line: &&str| !(line.is_empty() || line.starts_with('#') || line.starts_with("Description="));
+            text.lines().filter(counts).map(str::to_owned).collect()
+        };
+        fs::read_to_string(self.file()).is_ok_and(|text| {
+            [PACKAGED, INSTALLED]
+                .iter()
+                .any(|program| directives(&self.text_for(program)) == directives(&text))
+        })
     }
 
     pub(crate) fn stop(&self) -> Result<(), Failure> {
@@ -113,7 +158,7 @@ impl Unit {
         Failure::unexpected(format!("{} doesn't work", self.name)).why(why).help(format!("{log} says more"))
     }
 
-    fn log(&self) -> String {
+    pub(crate) fn log(&self) -> String {
         format!("/var/log/{}.log", self.name)
     }
 
@@ -127,10 +172,36 @@ impl Unit {
     }
 }
 
+/// Has systemd forget the units whose files are gone.
+pub(crate) fn reload() -> Result<(), Failure> {
+    let done = succeed(Command::new("systemctl").arg("daemon-reload"), TIMEOUT, Leftovers::Kill);
+    done.map(drop).map_err(|why| {
+        Failure::unexpected("systemd can't reload its units")
+            .why(&format!("`systemctl` {why}"))
+            .help("run `systemctl daemon-reload`")
+    })
+}
+
+/// The place from which services can run this program without a new copy.
+pub(crate) fn present_program() -> Option<&'static str> {
+    let is_same = |path: &&str| {
+        !Path::new(path).is_symlink()
+            && fs::read(path).is_ok_and(|file| fs::read(THIS_PROGRAM).is_ok_and(|this| this == file))
+    };
+    [PACKAGED, INSTALLED].into_iter().find(is_same)
+}
+
+/// Whether the file at [`INSTALLED`] is the copy that Suture has made.
+pub(crate) fn is_copy() -> bool {
+    fs::read_to_string(COPY_RECORD)
+        .is_ok_and(|record| fs::read(INSTALLED).is_ok_and(|file| Digest::of(&file).to_string() == record))
+}
+
 fn program() -> Result<&'static str, Failure> {
-    let own = files::read(Path::new("/proc/self/exe"), "this program")?;
-    let found = [PACKAGED, INSTALLED]
-        .into_iter()
-        .find(|path| !Path::new(path).is_symlink() && fs::read(path).is_ok_and(|file| file == own));
-    found.map_or_else(|| write(Path::new(INSTALLED), 0o755, own).map(|()| INSTALLED), Ok)
+    if let Some(program) = present_program() {
+        return Ok(program);
+    }
+    let this = files::read(Path::new(THIS_PROGRAM), "this program")?;
+    write(Path::new(COPY_RECORD), 0o644, Digest::of(&this).to_string())?;
+    write(Path::new(INSTALLED), 0o755, this).map(|()| INSTALLED)
 }

@@ -19,13 +19,12 @@ use super::login::{self, Login};
 use super::member::Member;
 use crate::Voice;
 use crate::machine::daemons::{Group, Groups};
+use crate::machine::footprint::{self, CA, Installed, TOKEN, TRUST, TRUST_LINK};
 use crate::machine::units::AGENT;
 use crate::machine::{daemons, require_root, wait, write};
 
-/// The agent's unit can't write to `/etc`, so the trust directory lies with its state.
-const TRUST: &str = "/var/lib/suture/trust";
-const SYSTEM_TRUST: &str = "/etc/suture/trust";
-const PACKAGED_SETTINGS: &str = include_str!("../../../../../deploy/agent.toml");
+const HEADING: &str = "# Written by `suture join`";
+pub(crate) const PACKAGED_SETTINGS: &str = include_str!("../../../../../deploy/agent.toml");
 const PATIENCE: Duration = Duration::from_secs(45);
 
 /// A node and its settings.
@@ -37,6 +36,8 @@ pub struct Joined {
     pub daemons: Vec<Recognised>,
     /// The text of its `agent.toml`.
     pub settings: String,
+    /// The files and the unit that it gets.
+    pub installs: Vec<Installed>,
 }
 
 /// One daemon of a node.
@@ -99,11 +100,14 @@ fn reach(invitation: &Invitation) -> Result<(), Failure> {
 }
 
 /// Writes the agent's files, starts it, and waits until the server has its report. `names` replace the daemons that are found.
+///
+/// `announce` is called before the first file is written.
 pub fn as_node(
     invitation: &Invitation,
     names: &[String],
     is_dry: bool,
     ask: Question<'_>,
+    announce: &dyn Fn(&[Installed]),
     voice: &dyn Voice,
 ) -> Result<Joined, Failure> {
     require_root("join")?;
@@ -114,31 +118,35 @@ pub fn as_node(
             .help("choose some with --daemon")
     })?;
     let body = format!(
-        "version = 1\ntrust = \"{TRUST}\"\nlist_software = true\n\n[server]\nurls = [{}]\nca = \"/etc/suture/ca.pem\"\ntoken_file = \"/etc/suture/token\"\n{tables}",
+        "version = 1\ntrust = \"{TRUST}\"\nlist_software = true\n\n[server]\nurls = [{}]\nca = \"{CA}\"\ntoken_file = \"{TOKEN}\"\n{tables}",
         Value::from(invitation.server.as_str())
     );
     let settings = format!("{}\n{body}", heading(&body));
+    let installs = footprint::of_join();
     if is_dry {
-        return Ok(Joined { node: None, daemons, settings });
+        announce(&installs);
+        return Ok(Joined { node: None, daemons, settings, installs });
     }
+    let _lock = footprint::lock_to_install()?;
     require_unedited()?;
-    for directory in [SYSTEM_TRUST, TRUST] {
+    for directory in [TRUST_LINK, TRUST] {
         login::require_same_trust(
             Path::new(directory),
             &invitation.root,
-            "to leave that fleet, move /etc/suture and /var/lib/suture away",
+            "run `sudo suture leave` first; if that keeps the directory, move it away",
         )?;
     }
     reach(invitation)?;
     if crate::fix::has_patches() {
         voice.note("the patches of `suture fix` are not reviewed, so restarted processes lose them from now on; run `suture fix --undo` when their proposals are ready");
     }
+    announce(&installs);
     login::write_trust(Path::new(TRUST), &invitation.root)?;
-    write(Path::new("/etc/suture/ca.pem"), 0o644, &invitation.ca)?;
-    write(Path::new("/etc/suture/token"), 0o600, invitation.secret.as_deref().unwrap_or_default())?;
-    if !files::may_exist(Path::new(SYSTEM_TRUST)) {
-        std::os::unix::fs::symlink(TRUST, SYSTEM_TRUST)
-            .map_err(|error| files::unwritable(Path::new(SYSTEM_TRUST), &error))?;
+    write(Path::new(CA), 0o644, &invitation.ca)?;
+    write(Path::new(TOKEN), 0o600, invitation.secret.as_deref().unwrap_or_default())?;
+    if !files::may_exist(Path::new(TRUST_LINK)) {
+        std::os::unix::fs::symlink(TRUST, TRUST_LINK)
+            .map_err(|error| files::unwritable(Path::new(TRUST_LINK), &error))?;
     }
     write(Path::new(DEFAULT_SETTINGS), 0o644, &settings)?;
     AGENT.start()?;
@@ -148,23 +156,46 @@ pub fn as_node(
             .map_err(|failure| failure.in_one_line())?;
         running.fleet.filter(|link| link.connected).map(|link| link.node).ok_or(running.problems.join("; "))
     });
-    Ok(Joined { node: node.map_err(|why| AGENT.failed(&why))?, daemons, settings })
+    Ok(Joined { node: node.map_err(|why| AGENT.failed(&why))?, daemons, settings, installs })
 }
 
 /// The digest tells whether somebody has changed the rest.
 fn heading(body: &str) -> String {
     format!(
-        "# Written by `suture join` ({:.8}). `suture help agent-settings` describes all keys.",
+        "{HEADING} ({:.8}). `suture help agent-settings` describes all keys.",
         Digest::of(body.as_bytes()).to_string()
     )
 }
 
-fn require_unedited() -> Result<(), Failure> {
+/// Who has written the agent's settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Author {
+    /// There are none, or those of the package.
+    Nobody,
+    Join,
+    /// The operator has edited those of `join`.
+    Both,
+    Operator,
+}
+
+/// The author and the text of the agent's settings.
+pub(crate) fn present_settings() -> Result<(Author, String), Failure> {
     let path = Path::new(DEFAULT_SETTINGS);
-    let is_own = |text: String| {
-        text == PACKAGED_SETTINGS || text.split_once('\n').is_some_and(|(first, body)| first == heading(body))
+    if !files::may_exist(path) {
+        return Ok((Author::Nobody, String::new()));
+    }
+    let text = files::read_text(path, "the settings")?;
+    let author = match text.split_once('\n') {
+        _ if text == PACKAGED_SETTINGS => Author::Nobody,
+        Some((first, body)) if first == heading(body) => Author::Join,
+        _ if text.lines().any(|line| line.starts_with(HEADING)) => Author::Both,
+        _ => Author::Operator,
     };
-    if !files::may_exist(path) || is_own(files::read_text(path, "the settings")?) {
+    Ok((author, text))
+}
+
+fn require_unedited() -> Result<(), Failure> {
+    if matches!(present_settings()?.0, Author::Nobody | Author::Join) {
         return Ok(());
     }
     Err(Failure::usage(format!("{DEFAULT_SETTINGS} has settings of your own"))
@@ -245,7 +276,12 @@ fn recognise(
     let (mut all, mut text, mut signals) = (Vec::new(), String::new(), Vec::new());
     for (Groups { role, found: groups }, daemon) in found {
         let (name, known) = (daemon.name.clone(), signals.len());
-        signals.extend(daemons::signals(&daemon));
+        // ZooKeeper logs each connection that sends nothing, and a member is asked about its group anyway.
+        let is_zookeeper =
+            |group: &&Group| group.problem.is_none() && group.table["preset"].as_str() == Some("zookeeper");
+        if groups.iter().filter(is_zookeeper).count() < daemon.processes.len() {
+            signals.extend(daemons::signals(&daemon));
+        }
         if !daemons::fit(&signals) {
             signals.truncate(known);
             voice.note(&format!("{name} gets no signals, because the node has reached its limit of signals"));

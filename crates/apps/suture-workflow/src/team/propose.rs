@@ -27,6 +27,7 @@ use super::member::Member;
 use crate::machine::wait;
 use crate::patches::make::Maker;
 use crate::patches::{Supply, reason, rehearse};
+use crate::prerequisites::MissingTools;
 use crate::scan::report::Unchecked;
 use crate::scan::{Data, Scanned, Scanner, introduced};
 
@@ -91,6 +92,9 @@ pub struct Proposed {
     pub update: Update,
     /// What has become of its vulnerabilities, if it was built just now.
     pub fates: Fates,
+    /// The programs that its build and its rehearsal need, and this machine lacks.
+    #[serde(skip_serializing_if = "MissingTools::is_empty")]
+    pub missing_tools: MissingTools,
     /// What the server has been told last.
     #[serde(skip)]
     told: Option<Proposal>,
@@ -119,7 +123,8 @@ fn draft(name: String, update: &Update) -> Proposal {
 impl Proposed {
     pub(super) fn new(proposal: Proposal, update: Update, fleet: &FleetView) -> Self {
         let rollout = fleet.rollouts.iter().find(|own| own.name == proposal.name).map(|own| own.state);
-        Self { proposal, rollout, update, fates: Fates::new(), told: None, raised: Vec::new() }
+        let (fates, missing_tools, told, raised) = Default::default();
+        Self { proposal, rollout, update, fates, missing_tools, told, raised }
     }
 
     /// Whether it has yet to be built.
@@ -155,7 +160,7 @@ impl Proposed {
     }
 
     /// A build or a vulnerability that an earlier patch of the update doesn't have takes a proposal with the next name.
-    fn of(update: Update, fleet: &FleetView, again: bool) -> Self {
+    fn of(update: Update, fleet: &FleetView, terms: &Terms) -> Self {
         let (base, builds) = (update.name(), update.builds());
         let rollout = |name: &str| fleet.rollouts.iter().find(|own| own.name == name).map(|own| own.state);
         let is_own = |name: &str| {
@@ -176,9 +181,13 @@ impl Proposed {
             };
             known.builds.is_superset(&builds) && builds.iter().all(has_all)
         };
-        let told = own.find(covers).filter(|_| !again).cloned();
+        let told = own.find(covers).filter(|_| !terms.again).cloned();
         let proposal = told.clone().unwrap_or(new);
-        Self { told, ..Self::new(proposal, update, fleet) }
+        let mut proposed = Self { told, ..Self::new(proposal, update, fleet) };
+        if proposed.is_due() {
+            proposed.missing_tools = MissingTools::to_propose(&proposed.update, &terms.supply);
+        }
+        proposed
     }
 }
 
@@ -251,7 +260,7 @@ impl Member<'_> {
                 .with_code("not-found")
                 .help(help));
         }
-        let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms.again)).collect();
+        let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms)).collect();
         let named = named.into_iter().map(suture_proposal::restart::daemon).collect();
         Ok(Needs {
             updates,
@@ -363,6 +372,9 @@ impl Member<'_> {
         software: &SoftwareView,
         terms: &Terms,
     ) -> Result<Readiness, Failure> {
+        if let Some(why) = own.missing_tools.obstacle() {
+            return Ok(Readiness::Failed(why));
+        }
         let (update, supply, voice) = (&own.update, &terms.supply, self.voice);
         let in_group =
             Nodes::of(update, software, &self.server.ask(OperatorClient::fleet)?.sources).in_group();

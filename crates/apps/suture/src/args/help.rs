@@ -7,7 +7,7 @@ use super::Arguments;
 use crate::topics;
 
 const GROUPS: [(&str, &[&str]); 8] = [
-    ("Everyday commands", &["fix", "init", "join", "propose", "approve", "exposure", "people"]),
+    ("Everyday commands", &["fix", "init", "join", "propose", "approve", "exposure", "people", "leave"]),
     ("Commands to make a patch", &["build", "diff", "inspect", "doctor", "check-recipe"]),
     ("Commands for processes", &["ps", "apply", "toggle", "revert"]),
     (

@@ -1,4 +1,4 @@
-//! `suture fix`, `init`, `join`, `propose`, `approve`, `people` and `builder`.
+//! `suture fix`, `init`, `join`, `leave`, `propose`, `approve`, `people` and `builder`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -151,7 +151,7 @@ pub(crate) struct JoinArgs {
     /// The token of `suture init`, or `-` for standard input
     pub(crate) token: String,
 
-    /// Only print the settings that it would write
+    /// Only print the settings that it would write, and list what it would install
     #[arg(long)]
     pub(crate) dry_run: bool,
 
@@ -162,6 +162,36 @@ pub(crate) struct JoinArgs {
     /// Your private key [default: one of ~/.ssh or ssh-agent]
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) key: Option<PathBuf>,
+}
+
+/// Take this machine out of its fleet, and remove what `join` and `fix` installed
+///
+/// Lists the protection that will be lost and the files and units that go, and asks for confirmation.
+/// Patches stay in running processes until those restart, and full updates stay installed. The server
+/// retires the node. Audit logs, packages, your own files, and the fleet's server and builder are kept.
+/// Settings and rules that you have edited are renamed to NAME.saved. After an interruption, run it again.
+///
+/// The exit code is 4, and nothing is changed, while the agent carries out an order, or while a daemon
+/// needs a patch that changes a consensus rule. It is 1 if the server has not retired the node; the output
+/// then has the command that does.
+#[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "these are options")]
+pub(crate) struct LeaveArgs {
+    /// Only list; change nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+
+    /// Don't ask for confirmation
+    #[arg(short, long)]
+    pub(crate) yes: bool,
+
+    /// Also revert the running patches, which opens their vulnerabilities at once
+    #[arg(long)]
+    pub(crate) revert: bool,
+
+    /// Also revert them in members of consensus groups, without protecting the quorum margin
+    #[arg(long, requires = "revert")]
+    pub(crate) members: bool,
 }
 
 /// Build, rehearse and sign the security updates that the fleet lacks
@@ -175,8 +205,8 @@ pub(crate) struct ProposeArgs {
     #[arg(value_name = "WHAT")]
     pub(crate) target: Option<String>,
 
-    /// What could go wrong with the update in your fleet; on a terminal, you are asked
-    #[arg(long, value_name = "TEXT", value_parser = answer)]
+    /// What could go wrong with the update in your fleet, or `none`; on a terminal, you are asked
+    #[arg(long, value_name = "TEXT", value_parser = risk)]
     pub(crate) risk: Option<String>,
 
     /// Only list the updates
@@ -300,6 +330,15 @@ pub(crate) fn answer(text: &str) -> Result<String, String> {
         Ok(text.trim().to_owned())
     } else {
         Err("this is not an answer; write a sentence".to_owned())
+    }
+}
+
+/// An author may see no special risk. A reviewer's reason has no such short form.
+pub(crate) fn risk(text: &str) -> Result<String, String> {
+    if ["none", "nothing"].contains(&text.trim().trim_end_matches('.').to_lowercase().as_str()) {
+        Ok("The author knows of no risk beyond that of an upgrade to this version.".to_owned())
+    } else {
+        answer(text).map_err(|why| format!("{why}, or `none`"))
     }
 }
 

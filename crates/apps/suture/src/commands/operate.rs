@@ -4,6 +4,8 @@ use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::engine::live::operate::{OperationRequest, StopOptions, Targets, ordered, run as operate};
 use suture_host::engine::live::patch_name::PatchName;
+use suture_livepatch::operation::Goal;
+use suture_livepatch::outcome::End;
 
 use super::outcomes;
 use crate::args::{StopArgs, TargetArgs};
@@ -25,5 +27,13 @@ pub(super) fn run(
     let progress = Progress::start("waiting for a moment in which no thread is in the way");
     let operated = operate(request, patch, &targets, stop, act);
     drop(progress);
-    outcomes::answer(&operated?, &ordered(patch, request.goal), console)
+    let operated = operated?;
+    let exit = outcomes::answer(&operated, &ordered(patch, request.goal), console)?;
+    let reverted =
+        operated.rows.iter().filter(|row| request.goal == Goal::Revert && row.outcome.end == End::Done);
+    let ids: Vec<_> = reverted.map(|row| row.patch.as_str()).collect();
+    if !ids.is_empty() {
+        suture_workflow::leave::reapplied(&ids).iter().for_each(|note| console.note(note));
+    }
+    Ok(exit)
 }

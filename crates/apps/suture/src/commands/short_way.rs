@@ -3,6 +3,7 @@
 pub(super) mod approve;
 pub(super) mod check_recipe;
 pub(super) mod fix;
+pub(super) mod leave;
 pub(super) mod people;
 pub(super) mod propose;
 pub(super) mod setup;
@@ -13,9 +14,10 @@ use std::path::{Path, PathBuf};
 
 use suture_host::Failure;
 use suture_text::page::{INDENT, Page, Tone};
+use suture_workflow::footprint::Installed;
 use suture_workflow::patches::{AdvisoryOrigin, Supply};
 
-use crate::args::short_way::{PlacesArgs, SearchArgs, answer};
+use crate::args::short_way::{PlacesArgs, SearchArgs};
 use crate::console::Console;
 
 const BUILD_TIME: &str = "The first build of a package takes some minutes.";
@@ -70,11 +72,28 @@ fn confirm(question: &str, yes: bool, console: &Console) -> Result<bool, Failure
 }
 
 /// Asks until the answer is a sentence, or empty.
-fn sentence(question: &str, console: &Console) -> Option<String> {
+fn sentence(question: &str, answer: fn(&str) -> Result<String, String>, console: &Console) -> Option<String> {
     let typed = std::iter::repeat_with(|| if console.may_ask() { ask(question) } else { String::new() });
     typed
         .take_while(|text| !text.is_empty())
         .find_map(|text| answer(&text).inspect_err(|why| console.note(why)).ok())
+}
+
+/// Lists paths, each with a text that wraps beside it.
+fn paths(page: &mut Page, rows: &[(&Path, &str)], tone: Tone) {
+    const WIDTH_MAX: usize = 44;
+    let names: Vec<_> =
+        rows.iter().map(|(path, _)| suture_text::page::clean(&path.to_string_lossy())).collect();
+    let width = names.iter().map(String::len).filter(|width| *width <= WIDTH_MAX).max().unwrap_or_default();
+    for (name, (_, text)) in names.iter().zip(rows) {
+        page.prose(INDENT, &format!("{name:width$} "), tone, text);
+    }
+}
+
+fn installs(page: &mut Page, installs: &[Installed]) {
+    page.heading("To be installed; `sudo suture leave` uninstalls");
+    let rows: Vec<_> = installs.iter().map(|part| (part.path.as_path(), part.purpose.as_str())).collect();
+    paths(page, &rows, Tone::Plain);
 }
 
 pub(super) fn unchecked(page: &mut Page, sentences: &[String]) {

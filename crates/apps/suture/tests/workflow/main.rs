@@ -1,4 +1,4 @@
-//! Runs `fix`, `init`, `join`, `propose`, `approve` and the builder on throwaway machines.
+//! Runs `fix`, `init`, `join`, `leave`, `propose`, `approve` and the builder on throwaway machines.
 //!
 //! Each script in `scenarios` is one test. `machine.sh` says how to write one.
 
@@ -44,6 +44,7 @@ scenarios! {
     identify_contents
     identify_upgraded
     join_groups
+    leave
     people
     restart_go
     restart_jars

@@ -120,6 +120,15 @@ impl Arming {
         }
     }
 
+    /// Whether the group applies the new rule, or may come to.
+    pub(super) fn may_be_active(&self) -> bool {
+        let point = self.signed.as_ref().and_then(|signed| signed.point);
+        self.is_active
+            || self.is_decided
+            || self.open.is_some()
+            || point.is_some_and(|point| point.progress != suture_rollout::Progress::CalledOff)
+    }
+
     /// The point for which the server has decided, with the approval of two people.
     pub(super) fn decided(&self) -> Option<u64> {
         Some(self.signed.as_ref().filter(|_| self.is_decided)?.point?.at)

@@ -53,6 +53,7 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
     if reason.is_none() && review.needs_reason()? {
         let typed = super::sentence(
             "The consensus class of this patch was not computed. Why do patched and unpatched members agree?",
+            crate::args::short_way::answer,
             console,
         );
         reason = Some(typed.ok_or_else(|| {

@@ -5,12 +5,21 @@ use suture_host::Failure;
 use suture_proposal::update::Fate;
 use suture_text::page::{Look, Page, Tone, clean, counted, listed};
 use suture_workflow::fix::{self, Finding, Request, Restart, RestartState, Survey};
+use suture_workflow::footprint::{self, Installed};
+use suture_workflow::prerequisites::MissingTools;
 
 use super::{BUILD_TIME, verdicts};
 use crate::args::short_way::FixArgs;
 use crate::commands::connection::document;
 use crate::console::Console;
 use crate::exit::Exit;
+
+#[derive(serde::Serialize)]
+struct Answer<'a> {
+    #[serde(flatten)]
+    survey: &'a Survey,
+    installs: &'a [Installed],
+}
 
 pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
     let target = args.target.as_deref().map(str::trim);
@@ -38,10 +47,14 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
     };
     let mut survey = request.survey(console)?;
     let due = survey.updates.iter().filter(|own| own.is_due()).count();
+    let mut installs = if due > 0 { footprint::of_fix(&request.supply.cache) } else { Vec::new() };
     if due > 0 && !args.dry_run {
         if !console.is_json() {
-            console.print(&list(&survey, &console.look()).finish())?;
+            let mut page = list(&survey, &console.look());
+            super::installs(&mut page, &installs);
+            console.print(&page.finish())?;
         }
+        missing_tools(&survey, console);
         if !super::confirm(
             &format!(
                 "{BUILD_TIME} An agent then reapplies each patch after a restart.\nBuild {}, and apply what can go live?",
@@ -53,21 +66,27 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
             return Ok(Exit::NotHot);
         }
         request.carry_out(&mut survey, console)?;
+    } else {
+        missing_tools(&survey, console);
     }
     let offered: Vec<_> =
         survey.restarts.iter().filter(|restart| restart.state == RestartState::Offered).map(title).collect();
-    if (args.restart || args.restart_with.is_some())
-        && !args.dry_run
-        && !offered.is_empty()
-        && super::confirm(
-            &format!("Restart {}? Open connections will end.", offered.join("; ")),
-            args.yes,
-            console,
-        )?
-    {
-        request.restart(&mut survey, args.restart_with.as_deref(), console)?;
+    if (args.restart || args.restart_with.is_some()) && !offered.is_empty() {
+        if installs.is_empty() {
+            installs = footprint::of_restart(&request.supply.cache);
+            if !args.dry_run && !console.is_json() {
+                console.preface(|page| super::installs(page, &installs));
+            }
+        }
+        let question = format!("Restart {}? Open connections will end.", offered.join("; "));
+        if !args.dry_run && super::confirm(&question, args.yes, console)? {
+            request.restart(&mut survey, args.restart_with.as_deref(), console)?;
+        }
     }
-    console.answer(&document(&survey), |look| text(&survey, look))?;
+    let planned = if args.dry_run { installs.as_slice() } else { &[] };
+    console.answer(&document(Answer { survey: &survey, installs: &installs }), |look| {
+        text(&survey, planned, look)
+    })?;
     Ok(if survey.is_open() {
         Exit::NotHot
     } else if survey.report.unchecked.is_empty() {
@@ -77,11 +96,16 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
     })
 }
 
+fn missing_tools(survey: &Survey, console: &Console) {
+    MissingTools::summary(survey.updates.iter().map(|finding| &finding.missing_tools))
+        .inspect(|advice| console.note(advice));
+}
+
 fn list(survey: &Survey, look: &Look) -> Page {
     let mut page = Page::new(*look);
     let mut findings: Vec<_> = survey.updates.iter().collect();
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.update.rank()));
-    for finding @ Finding { update, processes, fates, .. } in findings {
+    for finding @ Finding { update, processes, fates, refused_before, .. } in findings {
         let places = processes.iter().map(|(name, pids)| match pids.as_slice() {
             [pid] => format!("{name} ({pid})"),
             _ => format!("{} of {name}", pids.len()),
@@ -93,7 +117,7 @@ fn list(survey: &Survey, look: &Look) -> Page {
             listed(&places.collect::<Vec<_>>(), 4)
         )));
         let rows: Vec<_> = survey.report.verdicts.iter().filter(|row| finding.explains(row)).collect();
-        verdicts::update(&mut page, update, fates, &rows, "patched");
+        verdicts::update(&mut page, update, fates, refused_before, &rows, "patched");
     }
     page
 }
@@ -125,7 +149,7 @@ fn restart(page: &mut Page, restart: &Restart) {
     verdicts::line(page, "  next", Tone::Faint, &next);
 }
 
-fn text(survey: &Survey, look: &Look) -> String {
+fn text(survey: &Survey, planned: &[Installed], look: &Look) -> String {
     let mut page = list(survey, look);
     for one in &survey.restarts {
         restart(&mut page, one);
@@ -164,6 +188,9 @@ fn text(survey: &Survey, look: &Look) -> String {
             "An upgrade and a restart fix these packages permanently. The upgrade may restart their daemons:",
         );
         page.line(&clean(&format!("  sudo apt-get install --only-upgrade {}", packages.join(" "))));
+    }
+    if !planned.is_empty() {
+        super::installs(&mut page, planned);
     }
     page.finish()
 }

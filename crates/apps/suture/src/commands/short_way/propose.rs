@@ -4,11 +4,13 @@ use serde_json::json;
 use suture_fleet_api::proposal::Readiness;
 use suture_host::Failure;
 use suture_text::page::{INDENT, Look, Page, Tone, clean, listed};
+use suture_workflow::fix::Reasons;
+use suture_workflow::prerequisites::MissingTools;
 use suture_workflow::team::builder::Builder;
 use suture_workflow::team::propose::{Needs, Proposed, Terms};
 use suture_workflow::team::{Login, Member};
 
-use crate::args::short_way::{BuilderArgs, ProposeArgs};
+use crate::args::short_way::{BuilderArgs, ProposeArgs, risk};
 use crate::commands::connection::document;
 use crate::commands::rollout::plan;
 use crate::console::Console;
@@ -25,6 +27,8 @@ pub(crate) fn run(args: &ProposeArgs, console: &Console) -> Result<Exit, Failure
     };
     let member = Member::connect(Login::own()?, console)?;
     let mut needs = member.needs(args.target.as_deref().map(str::trim), &terms)?;
+    MissingTools::summary(needs.updates.iter().map(|proposed| &proposed.missing_tools))
+        .inspect(|advice| console.note(advice));
     if terms.has_answers() && needs.updates.iter().any(|own| own.proposal.bundle().is_some()) {
         console.note("a proposal that exists keeps its answers and its plan; --again makes one with yours");
     }
@@ -39,6 +43,7 @@ pub(crate) fn run(args: &ProposeArgs, console: &Console) -> Result<Exit, Failure
             console.print(&text(&needs, &console.look()))?;
             terms.risk = super::sentence(
                 "What could go wrong with it in your fleet? [no more than with an upgrade]",
+                risk,
                 console,
             );
         }
@@ -87,7 +92,7 @@ fn text(needs: &Needs, look: &Look) -> String {
             super::verdicts::restart(&mut page, update, fates, "by restart");
         } else if proposal.progress == Readiness::Building || proposal.bundle().is_some() && !fates.is_empty()
         {
-            super::verdicts::update(&mut page, update, fates, &[], "can go live");
+            super::verdicts::update(&mut page, update, fates, &Reasons::new(), &[], "can go live");
         }
         match (rollout, &proposal.progress) {
             (Some(state), _) => page.prose(

@@ -107,6 +107,7 @@ pub(crate) fn join(args: &JoinArgs, console: &Console) -> Result<Exit, Failure> 
         &args.daemons,
         args.dry_run,
         &|unknown| members(unknown, console),
+        &|installs| console.preface(|page| super::installs(page, installs)),
         console,
     )?;
     console.answer(&document(&joined), |look| {
@@ -117,7 +118,7 @@ pub(crate) fn join(args: &JoinArgs, console: &Console) -> Result<Exit, Failure> 
         let row = |own: &Recognised| [own.name.clone(), own.check.clone().unwrap_or_default(), own.signals.join(", "), group(own)].map(cell).to_vec();
         let head = ["DAEMON", "CHECK", "SIGNALS", "GROUP"].map(|word| (word.to_owned(), Tone::Faint)).to_vec();
         page.table(&[Column::Left; 4], [head].into_iter().chain(joined.daemons.iter().map(row)).collect());
-        page.prose(0, "", Tone::Plain, "Each _port signal connects once a second, which a daemon may log. You can change these in /etc/suture/agent.toml. Add a [[group]] there if a consensus group is missing.");
+        page.prose(0, "", Tone::Plain, "Each _port signal and each group is asked once a second, which a daemon may log. You can change these in /etc/suture/agent.toml. Add a [[group]] there if a consensus group is missing.");
         page.finish()
     })?;
     Ok(Exit::Done)

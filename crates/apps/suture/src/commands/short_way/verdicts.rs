@@ -7,6 +7,7 @@ use suture_fleet_api::scan::{AdvisorySource, ScanVerdict, Vulnerability};
 use suture_fleet_api::software::Acceptance;
 use suture_proposal::update::{Fate, Fates, Update};
 use suture_text::page::{INDENT, Page, Tone, grouped, listed};
+use suture_workflow::fix::Reasons;
 use suture_workflow::scan::report::{Report, Row};
 
 pub(super) fn line(page: &mut Page, mark: &str, tone: Tone, text: &str) {
@@ -22,7 +23,14 @@ fn accepted(Acceptance { reason, until, .. }: &Acceptance) -> String {
 }
 
 /// Lists the vulnerabilities of an update. `live` is the word for one that the patch closes.
-pub(super) fn update(page: &mut Page, update: &Update, fates: &Fates, rows: &[&Row], live: &str) {
+pub(super) fn update(
+    page: &mut Page,
+    update: &Update,
+    fates: &Fates,
+    refused_before: &Reasons,
+    rows: &[&Row],
+    live: &str,
+) {
     let mut all: Vec<_> = update.holes.iter().collect();
     all.sort_by_key(|(_, vulnerability)| Reverse(vulnerability.rank()));
     // Those with the same reason and the same remedy are printed together.
@@ -37,7 +45,10 @@ pub(super) fn update(page: &mut Page, update: &Update, fates: &Fates, rows: &[&R
                 (live, Tone::Good, row.and_then(|row| row.evidence_text()))
             }
             (_, Some(Fate::Restart)) => ("restarted", Tone::Good, None),
-            (_, None) => ("to build", Tone::Warn, None),
+            (_, None) => match refused_before.get(id) {
+                Some(why) => ("to retry", Tone::Bad, Some(format!("the last build left it open: {why}"))),
+                None => ("to build", Tone::Warn, None),
+            },
             (_, Some(Fate::NotInProgram)) => {
                 ("not here", Tone::Faint, Some("the fix changes no code that runs".to_owned()))
             }

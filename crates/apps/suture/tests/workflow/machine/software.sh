@@ -23,3 +23,14 @@ probe = "bash -c 'grep ${SAFE:-fixed} < /dev/tcp/127.0.0.1/7001'"
 compare = { time_ratio = 1000, memory_ratio = 1000 }
 END
 }
+
+# Usage: without PROGRAM... -- COMMAND...   Runs the command with a PATH that lacks these programs.
+without() {
+  local links directory
+  links=$(mktemp -d)
+  for directory in ${PATH//:/ }; do
+    [ ! -d "$directory" ] || find "$directory/" -mindepth 1 -maxdepth 1 -exec cp -sn -t "$links" {} + 2> /dev/null || true
+  done
+  while [ "$1" != -- ]; do rm -f "$links/$1" && shift; done
+  PATH=$links "${@:2}"
+}

@@ -38,8 +38,9 @@ omits secret
 uid=$(stat --format %u $root/report)
 exits 2 getent passwd "$uid"
 [ "$(stat --format %u $root/var/log "$HOME/key" | xargs)" = "$((uid + 1)) 0" ]
-exits 0 suture fix --undo --yes
+exits 0 suture leave --yes --revert
 answers vulnerable
+[ -z "$(ls /var/cache/suture)" ]
 
 # The upgrade alone leaves the old program running.
 dpkg --install 1.0-1+deb12u1/*.deb

@@ -25,3 +25,9 @@ start goserver
 exits 3 suture fix goserver --advisories "$ADVISORIES" --yes --probation 1s --json
 json '.updates[0].fates | .["CVE-2099-0001"].state == "live" and (.["CVE-2099-0002"].why | contains("changes no code"))'
 answers fixed
+
+# Without the patch, a preview has the reason of the last build, and the next run tries again.
+exits 0 suture fix --undo
+exits 3 suture fix goserver --advisories "$ADVISORIES" --dry-run
+prints 'to build CVE-2099-0001'
+prints 'to retry CVE-2099-0002'

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `fix` patches a Go module, keeps the patch over a restart, and reverts it with --undo.
+# `fix` patches a Go module, keeps the patch over a restart, reverts it with --undo, and is removed by `leave`.
 . "$(dirname "$0")/../machine.sh"
 
 go_library v1.0.0 vulnerable
@@ -12,6 +12,10 @@ exits 3 suture fix goserver --dry-run --json
 json ".updates[0] | .processes.goserver == [$PID] and (.holes | has(\"CVE-2099-0001\"))"
 # Without a terminal, nobody can confirm.
 exits 2 suture fix goserver
+prints '/var/lib/suture/fix the patches'
+exits 3 without go bwrap -- suture fix goserver --yes
+prints 'sudo apt-get install bubblewrap golang-go'
+omits 'porting'
 answers vulnerable
 
 rehearsal goserver "$(which goserver)" "$(which goserver)"
@@ -29,9 +33,18 @@ eventually exits 0 suture fix goserver --dry-run
 
 # The verdict comes from the process, whatever the agent remembers.
 exits 0 suture revert --all
+prints '`sudo suture fix --undo` reverts it for good'
 exits 3 suture fix goserver --dry-run
 exits 0 suture fix goserver --yes --probation 1s
 answers fixed
+
+# The patch outlives its agent, and the next `fix` takes it over.
+exits 0 suture leave --yes --json
+json ".patches == [{title: .patches[0].title, rollout: null, vulnerabilities: [\"CVE-2099-0001\"], processes: {goserver: [$PID]}, outcome: \"until-restart\"}]"
+[ ! -e /var/lib/suture/fix ] && [ ! -e /usr/local/bin/suture ] || fail 'files are left'
+answers fixed
+rm /var/lib/suture/sources/*.toml
+exits 0 suture fix goserver --yes --probation 1s
 
 # A later advisory is about the version that the patch has brought in.
 advisory CVE-2099-0002 Go example.org/answer 1.0.1

@@ -12,6 +12,13 @@ start goserver
 exits 3 suture fix goserver --dry-run --advisories /var/lib/suture/advisories
 prints 'may be in a consensus group'
 
+# A version of Go that can't be patched is named before any build.
+stop
+sed -i "s/$(go env GOVERSION | cut -c -6)/go1.20/g" bin/goserver
+start goserver
+exits 3 suture fix goserver --dry-run --members --advisories /var/lib/suture/advisories
+prints 'was built with go1.20'
+
 # A receiver that does not work leaves no fleet behind.
 person amy
 person eve
@@ -38,6 +45,7 @@ PORT=7010 daemon java kafka.Kafka server.properties
 PORT=7011 daemon java QuorumPeerMain zookeeper.properties
 look java
 json '.daemons[0] | .groups == [] and .consensus == false'
+json '.daemons[0].signals == ["java_port"]'
 
 port=7020
 for member in a1 a2 b1; do
@@ -49,6 +57,12 @@ done
 look java
 json '.daemons[0].groups | length == 3 and (unique | length) == 2'
 omits 'rollouts wait'
+
+# ZooKeeper would log each probe of its port.
+sed -i "s/clientPort=.*/clientPort=7024/" b1/zoo.cfg
+PORT=7024 daemon zkjava QuorumPeerMain b1/zoo.cfg
+look zkjava
+json '.daemons[0] | .signals == [] and .check != null and (.groups | length) == 1'
 
 printf '%s\n' 'port 7030' 'bind 127.0.0.1' 'sentinel monitor main 127.0.0.1 7031 2' \
   "sentinel known-sentinel main 127.0.0.1 7032 $(printf '%040d' 1)" > sentinel.conf

@@ -34,6 +34,8 @@ failing v1.0.2 false
 exits 0 suture fix goserver --yes --restart-with respawn --probation 1s --json
 json '[.restarts[].state, .updates[].fates[].state] == ["done", "restart"]'
 answers fixed
+exits 0 suture leave --dry-run --json
+json '[.patches[] | .outcome, .vulnerabilities[]] == ["stays-installed", "CVE-2099-0001"]'
 exits 0 suture fix goserver --undo
 answers fixed
 exits 0 suture fix goserver --undo --restart

@@ -22,6 +22,8 @@ percent = 100
 soak = "0s"
 END
 rehearsal rustserver "$(which rustserver)" "$(which rustserver)"
+exits 3 without bwrap -- suture propose --plan plan.toml --risk none
+prints 'sudo apt-get install bubblewrap'
 exits 0 suture propose --plan plan.toml --risk 'Clients may depend on the old answer.'
 case=$(dirname "$(find "$HOME" -name case.toml)")
 exits 0 suture case show "${case##*/}" --cases "${case%/*}"
@@ -45,6 +47,9 @@ prints '1 verified by a probe'
 exits 0 suture ps --outdated --pid "$PID" --json
 json '[.verdicts[].evidence] == ["verified"]'
 rm /var/lib/suture/sources/rustserver.rehearsal.toml
+exits 0 suture revert --all
+prints "the fleet's agent will apply the patch again"
+eventually answers fixed
 
 # A later advisory with the same fixed version gets a proposal of its own, which finds its fix in the running patch.
 advisory RUSTSEC-2099-0002 crates.io answer 0.0.0-0 1.0.1
@@ -56,3 +61,16 @@ exits 0 suture exposure RUSTSEC-2099-0002
 # The version that the patch has brought in gets an advisory too.
 advisory CVE-2099-0003 crates.io answer 1.0.1
 eventually exits 3 suture propose CVE-2099-0003 --dry-run
+
+# A node that leaves keeps its patch, and no longer counts as protected. It can join again, and then roll back.
+exits 0 suture leave --yes
+prints 'CVE-2099-0001'
+prints "rustserver ($PID)"
+answers fixed
+exits 0 suture rollout status CVE-2099-0001 --json
+json '.patched == 0'
+exits 0 suture join "$NODE_TOKEN" --daemon rustserver
+patched() { exits 0 suture rollout status rustserver --json && json '.patched == 1'; }
+eventually patched
+exits 0 suture rollout rollback rustserver
+eventually answers vulnerable
