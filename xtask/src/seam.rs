@@ -18,8 +18,15 @@ const ENGINES: [&str; 10] = [
 /// The crates that may use them: those that read a payload, make one or carry one out, and the command line.
 const AT_THE_SEAM: [&str; 4] = ["suture-bundle", "suture-builder", "suture-host", "suture"];
 /// The ways to an engine through those crates.
-const NAMES: [&str; 7] =
-    ["engine::jvm", "engine::live", "engine::native", "Payload::Delta", ".delta()", "Relocation", "PatchImage"];
+const NAMES: [&str; 7] = [
+    "engine::jvm",
+    "engine::live",
+    "engine::native",
+    "Payload::Delta",
+    ".delta()",
+    "Relocation",
+    "PatchImage",
+];
 /// The beginnings of the paths of the JVM's engine, and of the code that all engines share.
 const BESIDE_NATIVE: [&str; 3] = ["engine/engines", "engine/jvm", "engine/live"];
 /// The ways to the native engine.

@@ -169,7 +169,11 @@ impl Setup<'_> {
             // An install script may have made it a link to a directory of the host.
             let real = system.join(top).canonicalize().ok().zip(system.canonicalize().ok());
             let inside = real.into_iter().filter(|(real, system)| real.starts_with(system));
-            let names = inside.flat_map(|(real, _)| real.read_dir()).flatten().flatten().map(|entry| entry.file_name());
+            let names = inside
+                .flat_map(|(real, _)| real.read_dir())
+                .flatten()
+                .flatten()
+                .map(|entry| entry.file_name());
             for name in names.filter(|name| !["apt", "dpkg", "debconf"].iter().any(|own| name == own)) {
                 sender.entry(&system.join(top).join(&name), &Path::new("/").join(top).join(name))?;
             }

@@ -50,7 +50,14 @@ pub(crate) trait Registry: Identifier {
     }
 
     /// Looks up its running components before the first is judged. With `refreshes`, it fetches its lists first.
-    fn look_up(&self, _components: &[&Component], _archives: &mut Archives, _refreshes: bool, _voice: &dyn Voice) {}
+    fn look_up(
+        &self,
+        _components: &[&Component],
+        _archives: &mut Archives,
+        _refreshes: bool,
+        _voice: &dyn Voice,
+    ) {
+    }
 
     /// Whether the publisher of a component answers for everything else in its files.
     fn answers_for_file(&self, _component: &Component, _release: &str, _archives: &Archives) -> bool {

@@ -92,7 +92,8 @@ impl Scanner {
             || services.iter().flat_map(|service| service.files.iter().map(move |file| (*service, file)));
         for registry in ecosystems::ALL {
             let all = files().flat_map(|(_, file)| &file.components);
-            let running: Vec<_> = all.filter(|component| component.ecosystem == registry.ecosystem()).collect();
+            let running: Vec<_> =
+                all.filter(|component| component.ecosystem == registry.ecosystem()).collect();
             if !running.is_empty() {
                 registry.look_up(&running, &mut self.archives, data == Data::Refreshed, voice);
             }
@@ -189,7 +190,8 @@ impl Scanner {
 
     fn subject<'a>(&self, file: &'a LoadedFile, release: &'a str) -> Subject<'a> {
         let answers_for_file = |component: &&Component| {
-            registry(component.ecosystem).is_some_and(|known| known.answers_for_file(component, release, &self.archives))
+            registry(component.ecosystem)
+                .is_some_and(|known| known.answers_for_file(component, release, &self.archives))
         };
         if let Some(package) = file.components.iter().find(answers_for_file) {
             return Subject { file, release, components: vec![package], gaps: BTreeSet::new() };

@@ -85,7 +85,9 @@ impl Maker<'_> {
             Ok(Replacement {
                 path: target.path.clone(),
                 build: target.build.clone(),
-                copy: jobs.first().and_then(|job| job.ecosystem.update_template(&Job { local: self.local, ..*job })),
+                copy: jobs
+                    .first()
+                    .and_then(|job| job.ecosystem.update_template(&Job { local: self.local, ..*job })),
                 changes: jobs.iter().map(|job| (job.from.clone(), job.to.to_owned())).collect(),
             })
         };

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use suture_audit_log::Outcome;
 use suture_host::Failure;
+use suture_host::engine::live::outcome::End;
 use suture_host::engine::live::row::Row;
 use suture_host::failure::Kind;
-use suture_host::engine::live::outcome::End;
 
 /// The exit code of `suture`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

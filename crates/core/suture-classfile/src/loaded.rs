@@ -168,7 +168,9 @@ fn successors(code: &[Instruction], place: usize) -> Vec<usize> {
         Some(Instruction::Plain(IRETURN..=RETURN)) => alloc::vec![code.len()],
         Some(Instruction::Jump(GOTO, to)) => alloc::vec![*to],
         Some(Instruction::Jump(_, to)) => alloc::vec![place + 1, *to],
-        Some(Instruction::Switch(default, cases)) => cases.iter().map(|(_, to)| *to).chain([*default]).collect(),
+        Some(Instruction::Switch(default, cases)) => {
+            cases.iter().map(|(_, to)| *to).chain([*default]).collect()
+        }
         Some(_) => alloc::vec![place + 1],
     }
 }

@@ -131,8 +131,9 @@ pub fn next_time(
             let why = clean(error.to_string().trim_end_matches('.'));
             format!("`{text}` is not a cron expression ({why}); write for example \"0 9 * * MON\"")
         })?;
-    let zone = suture_rollout::time_zone(&schedule.zone, zones)
-        .ok_or_else(|| format!("the time zone `{zone}` is unknown; write for example Europe/Berlin or UTC"))?;
+    let zone = suture_rollout::time_zone(&schedule.zone, zones).ok_or_else(|| {
+        format!("the time zone `{zone}` is unknown; write for example Europe/Berlin or UTC")
+    })?;
     let second = Timestamp::from_second(after.as_second()).unwrap_or(after);
     let next = cron.find_next_occurrence(&Moment(second.to_zoned(zone)), false);
     next.map(|moment| moment.0.timestamp()).map_err(|_| format!("`{text}` never comes; check day and month"))

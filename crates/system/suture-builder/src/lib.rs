@@ -58,9 +58,9 @@ pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
 pub use module_fix::ModuleFix;
 pub use package::{
-    Contents, Database, Fix, Installed, JarFixes, Jars, Listing, News, Offers, Origins,
-    PackageOrder, Program, Release, Remedy, Replaced, System, Unknown, Upgrade, Waiting, build_package,
-    identifiers, installed, is_newer, is_rebuild, news, package_series, prepare_package, program_of, source_change,
+    Contents, Database, Fix, Installed, JarFixes, Jars, Listing, News, Offers, Origins, PackageOrder,
+    Program, Release, Remedy, Replaced, System, Unknown, Upgrade, Waiting, build_package, identifiers,
+    installed, is_newer, is_rebuild, news, package_series, prepare_package, program_of, source_change,
     update_cves,
 };
 pub use package_file::PackageFile;

@@ -39,8 +39,8 @@ pub use contents::{Contents, Remedy, Unknown, identifiers};
 use debian::Debian;
 pub(crate) use debian::release::fetch as fetch_packages;
 pub use debian::{
-    Database, Installed, Listing, News, Offers, Replaced, System, Upgrade, Waiting, installed,
-    is_newer, is_rebuild, news, update_cves,
+    Database, Installed, Listing, News, Offers, Replaced, System, Upgrade, Waiting, installed, is_newer,
+    is_rebuild, news, update_cves,
 };
 pub use distribution::Origins;
 use distribution::{Distribution, Package};

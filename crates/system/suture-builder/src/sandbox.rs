@@ -282,10 +282,13 @@ impl Sandbox {
                 .args(["setpriv", "--inh-caps=-all", "unshare", &format!("--root={SYSTEM_PLACE}")])
                 .args([format!("--setuid={id}"), format!("--setgid={id}")]),
             // Some kernels let only an administrator make a user namespace.
-            Kind::Installer => bwrap
-                .args(["--cap-add", "CAP_SYS_ADMIN"])
-                .args(init)
-                .args(["bash", "--norc", "-c", installer::ENTER, &installer::id_map()]),
+            Kind::Installer => bwrap.args(["--cap-add", "CAP_SYS_ADMIN"]).args(init).args([
+                "bash",
+                "--norc",
+                "-c",
+                installer::ENTER,
+                &installer::id_map(),
+            ]),
         };
         Ok(())
     }

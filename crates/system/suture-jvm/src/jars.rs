@@ -111,7 +111,8 @@ impl Jvm {
         let of_jar = |jar: &Jar<Window>| {
             // A web archive compresses its jars.
             let stored: BTreeSet<_> = jar.nested().map(|(name, _)| name).collect();
-            let compressed = jar.names().filter(|name| name.strip_suffix(".jar").is_some() && !stored.contains(name));
+            let compressed =
+                jar.names().filter(|name| name.strip_suffix(".jar").is_some() && !stored.contains(name));
             let inner = compressed.flat_map(|name| jar.read(name)).flat_map(|content| {
                 Jar::open(&content, content.len() as u64).map(|inner| packages(&inner)).unwrap_or_default()
             });
@@ -167,7 +168,8 @@ pub(crate) fn package(class: &str) -> &str {
 }
 
 fn packages(jar: &Jar<impl ReaderAt>) -> BTreeSet<String> {
-    let classes = jar.names().filter_map(|name| name.strip_suffix(".class")).filter(|name| !name.ends_with("-info"));
+    let classes =
+        jar.names().filter_map(|name| name.strip_suffix(".class")).filter(|name| !name.ends_with("-info"));
     let on_class_path = classes.map(|class| {
         let versioned = class.strip_prefix("META-INF/versions/").and_then(|rest| rest.split_once('/'));
         versioned.or(class.split_once("-INF/classes/")).map_or(class, |(_, rest)| rest)

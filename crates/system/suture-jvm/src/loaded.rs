@@ -21,7 +21,8 @@ const PACKAGES_MAX: usize = 100_000;
 /// The JVM may unload a class while it is read.
 const ATTEMPTS: usize = 3;
 /// The beginnings of arrays, of the runtime's classes, and of compiled JSPs.
-const NOT_OF_JARS: &str = "[ java/ javax/ jdk/ sun/ com/sun/ org/ietf/ org/jcp/ org/w3c/ org/xml/ org/apache/jsp/";
+const NOT_OF_JARS: &str =
+    "[ java/ javax/ jdk/ sun/ com/sun/ org/ietf/ org/jcp/ org/w3c/ org/xml/ org/apache/jsp/";
 /// Parts of the names of proxies, lambdas and hidden classes.
 const GENERATED: [&str; 4] = ["$$", "$Proxy", "$ByteBuddy$", "+0x"];
 /// The first is static, and has an address. The others have offsets.
@@ -55,7 +56,14 @@ impl Memory {
 
     /// The values of [`FIELDS`]. `None` if the JVM doesn't describe them, as Java 8 and `OpenJ9` don't.
     fn layout(&self, exports: &BTreeMap<String, u64>) -> io::Result<Option<[u64; 7]>> {
-        let names = ["s", "EntryArrayStride", "EntryTypeNameOffset", "EntryFieldNameOffset", "EntryAddressOffset", "EntryOffsetOffset"];
+        let names = [
+            "s",
+            "EntryArrayStride",
+            "EntryTypeNameOffset",
+            "EntryFieldNameOffset",
+            "EntryAddressOffset",
+            "EntryOffsetOffset",
+        ];
         let mut values = [0; 6];
         for (value, name) in values.iter_mut().zip(names) {
             let Some(address) = exports.get(name) else { return Ok(None) };
@@ -78,7 +86,10 @@ impl Memory {
     }
 
     /// The packages of the classes that have come from files, such as `org/example`.
-    fn packages(&self, [head, next, classes, next_class, name, length, body]: [u64; 7]) -> io::Result<BTreeSet<String>> {
+    fn packages(
+        &self,
+        [head, next, classes, next_class, name, length, body]: [u64; 7],
+    ) -> io::Result<BTreeSet<String>> {
         let (mut packages, mut count) = (BTreeSet::new(), 0);
         let mut follow = |address, offset, found: usize| {
             count += 1;
@@ -111,7 +122,8 @@ impl Memory {
 /// The addresses of the variables `gHotSpotVMStruct*`, by the rest of their names.
 fn exports(library: File, bias: u64) -> io::Result<BTreeMap<String, u64>> {
     let content = ReadCache::new(library);
-    let library = ElfFile64::<LittleEndian, _>::parse(&content).map_err(|error| io::Error::other(error.to_string()))?;
+    let library =
+        ElfFile64::<LittleEndian, _>::parse(&content).map_err(|error| io::Error::other(error.to_string()))?;
     let named = library.dynamic_symbols().filter_map(|symbol| {
         let rest = symbol.name().ok()?.strip_prefix("gHotSpotVMStruct")?;
         Some((rest.to_owned(), bias.wrapping_add(symbol.address())))
@@ -126,7 +138,8 @@ impl Jvm {
     pub fn packages_without_source(&self, library: File, bias: u64) -> io::Result<BTreeSet<String>> {
         let memory = Memory(File::open(self.path("mem"))?);
         let Some(layout) = memory.layout(&exports(library, bias)?)? else { return Ok(BTreeSet::new()) };
-        let mut loaded = (1..ATTEMPTS).fold(memory.packages(layout), |last, _| last.or_else(|_| memory.packages(layout)))?;
+        let mut loaded = (1..ATTEMPTS)
+            .fold(memory.packages(layout), |last, _| last.or_else(|_| memory.packages(layout)))?;
         let (of_jars, directories) = (self.packages_of_jars(), self.sources().directories);
         loaded.retain(|package| {
             !of_jars.contains(package) && !directories.iter().any(|directory| directory.has_package(package))

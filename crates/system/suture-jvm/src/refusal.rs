@@ -20,7 +20,11 @@ impl Refusal {
     }
 
     pub(crate) fn gone() -> Self {
-        Self::new("gone", "no process has this id now", "`suture ps` lists the running processes; one that was restarted has another id")
+        Self::new(
+            "gone",
+            "no process has this id now",
+            "`suture ps` lists the running processes; one that was restarted has another id",
+        )
     }
 
     pub(crate) fn another_patcher() -> Self {

@@ -57,8 +57,12 @@ pub struct Directory {
 impl Directory {
     /// Whether it has a class of a package, such as `org/example`.
     pub(crate) fn has_package(&self, package: &str) -> bool {
-        let entries = fs::read_dir(link(&self.place).join(package.trim_start_matches('/'))).into_iter().flatten();
-        entries.flatten().take(ENTRIES_MAX).any(|entry| entry.path().extension().is_some_and(|end| end == "class"))
+        let entries =
+            fs::read_dir(link(&self.place).join(package.trim_start_matches('/'))).into_iter().flatten();
+        entries
+            .flatten()
+            .take(ENTRIES_MAX)
+            .any(|entry| entry.path().extension().is_some_and(|end| end == "class"))
     }
 
     /// False if it is known to have only other files, such as settings.

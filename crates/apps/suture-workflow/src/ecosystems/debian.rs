@@ -6,8 +6,8 @@ mod changes;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use suture_builder::{Offers, Upgrade, is_rebuild};
 use suture_builder::identifiers::Debian;
+use suture_builder::{Offers, Upgrade, is_rebuild};
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, LoadedFile};

@@ -90,7 +90,7 @@ impl Entry {
         };
         match (&self.saved_as, self.action) {
             (Some(copy), Action::Restore) => {
-                drop(fs::copy(&self.path, copy).map_err(|error| files::unwritable(copy, &error))?)
+                fs::copy(&self.path, copy).map_err(|error| files::unwritable(copy, &error))?;
             }
             (Some(copy), _) => fs::rename(&self.path, copy).map_err(|error| failed(&self.path, &error))?,
             (None, _) => {}

@@ -65,7 +65,8 @@ impl Feeds {
             AdvisoryOrigin::Mirror(url) => (Some(url.as_str()), Path::new(FOLDER)),
             AdvisoryOrigin::Folder(folder) => (None, folder.as_path()),
         };
-        let mut feeds = Self { folder: folder.to_owned(), is_folder_complete: server.is_none(), ..Self::default() };
+        let mut feeds =
+            Self { folder: folder.to_owned(), is_folder_complete: server.is_none(), ..Self::default() };
         for component in components {
             feeds.wanted.extend([&component.name, &component.source].map(|name| Advisories::key(name)));
             feeds
@@ -102,7 +103,8 @@ impl Feeds {
 
     fn read_file(&mut self, path: &Path) {
         let mut index = Index::default();
-        let content = files::read_regular_up_to(path, "the advisory", BYTES_MAX).map_err(|failure| failure.in_one_line());
+        let content = files::read_regular_up_to(path, "the advisory", BYTES_MAX)
+            .map_err(|failure| failure.in_one_line());
         if let Err(why) = content.and_then(|content| self.take(&content, Form::Files, 0, &mut index)) {
             self.reject(path, &why);
         }
@@ -175,7 +177,8 @@ impl Feeds {
             let Some(feed) = self.by_ecosystem.get_mut(ecosystem.as_str()) else { continue };
             let empty = AdvisorySource { ecosystem: ecosystem.clone(), count: 0, newest: None, fetched };
             let part = feed.parts.entry((form, archive.to_owned())).or_insert(empty);
-            (part.count, part.newest, part.fetched) = (part.count + count, part.newest.max(*newest), part.fetched.max(fetched));
+            (part.count, part.newest, part.fetched) =
+                (part.count + count, part.newest.max(*newest), part.fetched.max(fetched));
         }
     }
 
@@ -225,7 +228,10 @@ impl Feeds {
     /// Single files in the usual folder only add to an archive.
     fn main<'f>(&self, feed: &'f Feed) -> Option<(Form, &'f AdvisorySource)> {
         let may_be_complete = |form| form == Form::Archive || self.is_folder_complete;
-        let largest = feed.parts.iter().max_by_key(|((form, _), part)| (may_be_complete(*form), part.count, part.fetched));
+        let largest = feed
+            .parts
+            .iter()
+            .max_by_key(|((form, _), part)| (may_be_complete(*form), part.count, part.fetched));
         largest.map(|((form, _), part)| (*form, part))
     }
 }

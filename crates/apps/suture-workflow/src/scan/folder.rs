@@ -41,12 +41,16 @@ pub(super) fn files(top: &Path) -> impl Iterator<Item = Result<PathBuf, (PathBuf
 }
 
 /// Calls `take` with the position, the name and the content of each advisory in an archive, or of `only` some.
-pub(super) fn unzip(file: File, only: Option<&BTreeSet<u64>>, take: &mut dyn FnMut(u64, &str, &[u8])) -> Result<(), String> {
+pub(super) fn unzip(
+    file: File,
+    only: Option<&BTreeSet<u64>>,
+    take: &mut dyn FnMut(u64, &str, &[u8]),
+) -> Result<(), String> {
     // Unpacking takes as long as parsing, so it gets a thread.
     let (sender, batches) = mpsc::sync_channel::<Batch>(0);
     thread::scope(|scope| {
-        let unpacking =
-            thread::Builder::new().spawn_scoped(scope, move || unpack(file, only, &|batch| _ = sender.send(batch)));
+        let unpacking = thread::Builder::new()
+            .spawn_scoped(scope, move || unpack(file, only, &|batch| _ = sender.send(batch)));
         batches.into_iter().flatten().for_each(|(position, name, content)| take(position, &name, &content));
         unpacking
             .map_err(|error| error.to_string())?

@@ -39,7 +39,8 @@ pub(super) struct IndexFile {
 impl IndexFile {
     /// `None` without a cache, and for an archive that could still change unnoticed.
     pub(super) fn of(archive: &Path, found: &Metadata, cache: &Path) -> Option<Self> {
-        let is_settled = (TIMESTAMP_STEP..=Timestamp::now().as_second() - TIMESTAMP_STEP).contains(&found.ctime());
+        let is_settled =
+            (TIMESTAMP_STEP..=Timestamp::now().as_second() - TIMESTAMP_STEP).contains(&found.ctime());
         let name = Digest::of(archive.as_os_str().as_encoded_bytes()).to_string();
         let state = (found.dev(), found.ino(), found.len(), found.ctime(), found.ctime_nsec());
         (is_settled && cache.is_absolute()).then(|| Self {

@@ -2,10 +2,11 @@
 
 use suture_host::Failure;
 use suture_host::audit::Act;
-use suture_host::engine::live::operate::{OperationRequest, StopOptions, Targets, ordered, run as operate};
+use suture_host::engine::live::operate::{
+    Goal, OperationRequest, StopOptions, Targets, ordered, run as operate,
+};
+use suture_host::engine::live::outcome::End;
 use suture_host::engine::live::patch_name::PatchName;
-use suture_livepatch::operation::Goal;
-use suture_livepatch::outcome::End;
 
 use super::outcomes;
 use crate::args::{StopArgs, TargetArgs};
@@ -33,7 +34,9 @@ pub(super) fn run(
         operated.rows.iter().filter(|row| request.goal == Goal::Revert && row.outcome.end == End::Done);
     let ids: Vec<_> = reverted.map(|row| row.patch.as_str()).collect();
     if !ids.is_empty() {
-        suture_workflow::leave::reapplied(&ids).iter().for_each(|note| console.note(note));
+        for note in suture_workflow::leave::reapplied(&ids) {
+            console.note(&note);
+        }
     }
     Ok(exit)
 }

@@ -6,9 +6,9 @@ use serde::Serialize;
 use suture_host::Failure;
 use suture_host::engine::live::applied::OldCode;
 use suture_host::engine::live::operate::Operated;
+use suture_host::engine::live::outcome::{End, Frame, Outcome};
 use suture_host::engine::live::patch_name::Part;
 use suture_host::engine::live::row::{Replaced, Row, Unexamined};
-use suture_host::engine::live::outcome::{End, Frame, Outcome};
 use suture_text::page::{Column, Look, Page, Tone, grouped, listed};
 
 use crate::console::Console;

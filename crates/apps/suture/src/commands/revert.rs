@@ -3,8 +3,8 @@
 use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::engine::live::entries::named;
-use suture_host::engine::live::patch_name::PatchName;
 use suture_host::engine::live::operate::Goal;
+use suture_host::engine::live::patch_name::PatchName;
 
 use super::operate;
 use crate::args::RevertArgs;

@@ -6,10 +6,10 @@ use suture_authorization::Use;
 use suture_host::Failure;
 use suture_host::audit::Act;
 use suture_host::engine::live::entries::named;
+use suture_host::engine::live::operate::Goal;
 use suture_host::engine::live::patch_name::PatchName;
 use suture_host::trust::permission;
 use suture_host::trust::trust_dir;
-use suture_host::engine::live::operate::Goal;
 
 use super::{operate, terms};
 use crate::args::{Switch, ToggleArgs};

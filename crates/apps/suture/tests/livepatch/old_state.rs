@@ -92,7 +92,9 @@ fn only_a_hook_after_the_switch_repairs_with_a_changed_function() {
 
 #[test]
 fn a_suspended_coroutine_leaves_the_process_unprotected() {
-    for (kind, exit, answer) in [("INLINE", 6, "old"), ("NAMED", 6, "old"), ("CONTEXTS", 6, "old"), ("ESCAPE", 0, "new")] {
+    for (kind, exit, answer) in
+        [("INLINE", 6, "old"), ("NAMED", 6, "old"), ("CONTEXTS", 6, "old"), ("ESCAPE", 0, "new")]
+    {
         let pair = Pair::build("c/coroutines.c", &format!("gcc -O2 -fcf-protection=none -D{kind}"));
         pair.diff();
         let mut target = pair.start();

@@ -221,7 +221,8 @@ fn blames_toolchain(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let words: Vec<_> = text.split_whitespace().map(|word| word.trim_end_matches("'s")).collect();
     let is_part = |word: &str| {
-        ["runtime", "toolchain", "compiler", "stdlib", "standard"].contains(&word.trim_end_matches(['.', ',']))
+        ["runtime", "toolchain", "compiler", "stdlib", "standard"]
+            .contains(&word.trim_end_matches(['.', ',']))
     };
     words.windows(2).any(|pair| ["go", "golang"].contains(&pair[0]) && is_part(pair[1]))
 }

@@ -43,7 +43,9 @@ fn a_schedule_follows_its_zone_through_changes_of_the_clocks() {
 
 #[test]
 fn utc_needs_no_database_of_zones() {
-    let next = |zone| next_time(&schedule("0 9 * * MON", zone), time("01-01T00:00"), &jiff::tz::TimeZoneDatabase::none());
+    let next = |zone| {
+        next_time(&schedule("0 9 * * MON", zone), time("01-01T00:00"), &jiff::tz::TimeZoneDatabase::none())
+    };
     assert_eq!(next("UTC"), Ok(time("01-04T09:00")));
     assert!(next("Europe/Berlin").is_err());
 }

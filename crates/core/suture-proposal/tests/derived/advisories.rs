@@ -122,7 +122,8 @@ fn no_patch_of_a_module_closes_a_vulnerability_of_the_toolchain() {
     ] {
         let mut advisory = advisory(1, "introduced=0 fixed=1.0.1");
         advisory["summary"] = json!(summary);
-        advisory["affected"][0]["ecosystem_specific"] = json!({ "imports": [{ "path": MODULE, "symbols": symbols }] });
+        advisory["affected"][0]["ecosystem_specific"] =
+            json!({ "imports": [{ "path": MODULE, "symbols": symbols }] });
         let step = matches(&[advisory], "v1.0.0").steps.remove(0);
         assert_eq!(step.needs_restart("CVE-2099-0001").is_some(), needs_restart, "{summary}");
     }

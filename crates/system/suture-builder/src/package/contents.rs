@@ -109,7 +109,12 @@ impl Contents {
             self.lacks(Some(name), "its recorded name or version is malformed", Remedy::State(identifier));
         } else if self.components.len() < PARTS_MAX {
             let (name, version) = (name.to_owned(), version.to_owned());
-            self.components.push(Component { ecosystem: identifier.ecosystem(), name, version, source: String::new() });
+            self.components.push(Component {
+                ecosystem: identifier.ecosystem(),
+                name,
+                version,
+                source: String::new(),
+            });
         }
     }
 

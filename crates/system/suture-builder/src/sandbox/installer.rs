@@ -74,7 +74,10 @@ mod tests {
         for ranges in [ALL_IDS, SYSTEM_IDS] {
             for id in [0, 42, 999, 1000, 65_534, 100_000] {
                 let mapped = on_host(ranges, id);
-                assert!(ranges.iter().any(|[_, host, count]| (*host..host + count).contains(&mapped)), "{id}");
+                assert!(
+                    ranges.iter().any(|[_, host, count]| (*host..host + count).contains(&mapped)),
+                    "{id}"
+                );
                 assert_eq!(on_host(ranges, mapped), mapped);
             }
             assert_eq!(on_host(ranges, 42), on_host(ranges, 0) + 42);

@@ -51,7 +51,9 @@ impl Engines {
         let is_young = |pid: &i32| suture_os::process::age(*pid).is_some_and(|age| age < JUST_STARTED);
         let are_young = operation.pids.iter().all(is_young);
         if are_young {
-            self.0.iter().for_each(|engine| engine.raise_priority());
+            for engine in self.0 {
+                engine.raise_priority();
+            }
         }
         let is_rollback = !matches!(operation.goal, Goal::Apply { .. });
         let act = Act::begin(name, is_rollback, &|text| tracing::warn!("{text}"))?;
@@ -109,25 +111,22 @@ impl Engines {
 }
 
 fn examined(target: &Process) -> Result<Examined, Refusal> {
-        let state = |patch: &applied::Applied| match patch.state {
-            _ if !patch.is_complete() => PatchState::Partly,
-            applied::PatchState::On => PatchState::On,
-            applied::PatchState::Off | applied::PatchState::Dark => PatchState::Off,
-            applied::PatchState::Partly => PatchState::Partly,
-        };
-        let mut applied = Vec::new();
-        for view in &target.views {
-            applied.extend(view.patches().map_err(|why| refusal(&why))?);
-        }
-        Ok(Examined {
-            pid: target.pid,
-            modules: target.modules().collect(),
-            patches: applied.iter().map(|patch| (patch.id.clone(), state(patch))).collect(),
-            old_code: applied
-                .iter()
-                .filter_map(|patch| Some((patch.id.clone(), patch.obstacle()?)))
-                .collect(),
-        })
+    let state = |patch: &applied::Applied| match patch.state {
+        _ if !patch.is_complete() => PatchState::Partly,
+        applied::PatchState::On => PatchState::On,
+        applied::PatchState::Off | applied::PatchState::Dark => PatchState::Off,
+        applied::PatchState::Partly => PatchState::Partly,
+    };
+    let mut applied = Vec::new();
+    for view in &target.views {
+        applied.extend(view.patches().map_err(|why| refusal(&why))?);
+    }
+    Ok(Examined {
+        pid: target.pid,
+        modules: target.modules().collect(),
+        patches: applied.iter().map(|patch| (patch.id.clone(), state(patch))).collect(),
+        old_code: applied.iter().filter_map(|patch| Some((patch.id.clone(), patch.obstacle()?))).collect(),
+    })
 }
 
 fn target(pid: i32) -> Result<Process, Refusal> {

@@ -165,11 +165,7 @@ fn operate(
         name: suture_os::process::name(pid),
         patch: patch.to_owned(),
         replaced: Vec::new(),
-        old_code: if matches!(end, End::Refused(_)) {
-            Vec::new()
-        } else {
-            lasting_old_code(&patches, patch)
-        },
+        old_code: if matches!(end, End::Refused(_)) { Vec::new() } else { lasting_old_code(&patches, patch) },
         outcome: Outcome {
             end,
             pause_us: micros.unwrap_or(0),

@@ -100,11 +100,15 @@ impl View for TargetProcess {
 
     fn tell(&self, ids: &[String], told: Told) -> Option<Result<Heeded, Refusal>> {
         let images = || self.applied().filter(|image| ids.contains(&image.record.id));
-        let passed = images()
-            .try_fold(0, |most, image| Self::tell(self, image, told).map(|passed| passed.max(most)));
+        let passed =
+            images().try_fold(0, |most, image| Self::tell(self, image, told).map(|passed| passed.max(most)));
         let is_on =
             images().any(|image| !image.record.points.is_empty()) && images().all(|image| image.head.switch);
-        Some(passed.map(|passed| Heeded { is_on, passed }).map_err(|_| explain(self.pid, &NativeRefusal::Gone)))
+        Some(
+            passed
+                .map(|passed| Heeded { is_on, passed })
+                .map_err(|_| explain(self.pid, &NativeRefusal::Gone)),
+        )
     }
 }
 

@@ -127,8 +127,10 @@ impl Settings {
                 Remedy::Advice(advice) => advice.to_owned(),
                 Remedy::State(identifier) => {
                     let part = part.as_deref();
-                    let entries = self.versions.iter().filter(|entry| entry.build.eq_ignore_ascii_case(&build));
-                    let stated: Vec<_> = entries.filter_map(|entry| entry.component(identifier, part)).collect();
+                    let entries =
+                        self.versions.iter().filter(|entry| entry.build.eq_ignore_ascii_case(&build));
+                    let stated: Vec<_> =
+                        entries.filter_map(|entry| entry.component(identifier, part)).collect();
                     if !stated.is_empty() {
                         identifier.replace_guess(&mut file.components, part, stated);
                         continue;
@@ -170,7 +172,12 @@ impl Version {
     fn component(&self, identifier: &dyn Identifier, part: Option<&str>) -> Option<Component> {
         let is_meant = part == self.package.as_deref() || part == Some(self.name.as_str());
         let version = identifier.stated_version(&self.name, &self.number).filter(|_| is_meant)?;
-        Some(Component { ecosystem: identifier.ecosystem(), name: self.name.clone(), version, source: String::new() })
+        Some(Component {
+            ecosystem: identifier.ecosystem(),
+            name: self.name.clone(),
+            version,
+            source: String::new(),
+        })
     }
 }
 

@@ -164,7 +164,8 @@ impl<'s> System<'s> {
         let mut parts = read()?.into_iter();
         let mut whole = parts.next().ok_or(io::ErrorKind::InvalidData)?;
         let replaced = is_deleted.then(|| debian::replaced(&metadata, pid));
-        let installation = Installation { database: &self.database, md5: &mut || self.digests.md5(file), replaced };
+        let installation =
+            Installation { database: &self.database, md5: &mut || self.digests.md5(file), replaced };
         if !installation.attribute(&mut whole) && is_deleted && whole.components.is_empty() {
             let reason = "the file was deleted or replaced, and no installed package lists it";
             whole.gaps.retain(|gap| gap.reason != Contents::UNIDENTIFIED);
@@ -206,7 +207,11 @@ fn classes_without_source(target: &TargetProcess) -> BTreeSet<Gap> {
     let gap = |package: &String| {
         let project = package.split('/').take(3).collect::<Vec<_>>().join(".");
         Gap::new(
-            if project.is_empty() { "(unnamed package)".to_owned() } else { suture_text::page::clean(&project) },
+            if project.is_empty() {
+                "(unnamed package)".to_owned()
+            } else {
+                suture_text::page::clean(&project)
+            },
             "the JVM has loaded classes of this Java package, and has no jar of it open or on its class path",
             ACCEPT,
         )

@@ -130,7 +130,8 @@ fn a_wrapper_ends_the_protection_only_if_it_can_skip_the_fix() {
     let (pair, wrappers) = (jars(GATE, 8), jars(&wrapped, 8));
     pair.diff();
     make_agents(&pair);
-    for (wrapper, answer, is_protected) in [(&wrappers.old, "shut", true), (&wrappers.new, "skipped", false)] {
+    for (wrapper, answer, is_protected) in [(&wrappers.old, "shut", true), (&wrappers.new, "skipped", false)]
+    {
         let extract = r#"unzip -p "$0" app/Gate.class > Gate.class"#;
         run(Command::new("sh").args(["-ec", extract]).arg(wrapper).current_dir(pair.directory()));
         let mut target = start(INSTALLED, &pair.old, &[]);
@@ -140,7 +141,11 @@ fn a_wrapper_ends_the_protection_only_if_it_can_skip_the_fix() {
         assert_eq!(target.ask("ask"), answer);
         // The audit waits for the agent to read the classes, and a listing may not.
         let audit = engine().audit(std::slice::from_ref(&pair.delta), &[], &[target.pid()]);
-        assert_eq!((audit.drift.is_empty(), target.is_protected()), (is_protected, is_protected), "{audit:?}");
+        assert_eq!(
+            (audit.drift.is_empty(), target.is_protected()),
+            (is_protected, is_protected),
+            "{audit:?}"
+        );
     }
 }
 
@@ -149,8 +154,8 @@ fn an_audit_knows_other_agents_by_their_content() {
     let pair = jars(GATE, 8);
     pair.diff();
     make_agents(&pair);
-    let script = r#"mv rewriter.jar suture-rewriter.jar; mv suture-agent.so renamed.so
-        echo 'int Agent_OnLoad(void) { return 0; }' | cc -shared -xc - -o suture-other.so; cp suture-other.so gone"#;
+    let script = r"mv rewriter.jar suture-rewriter.jar; mv suture-agent.so renamed.so
+        echo 'int Agent_OnLoad(void) { return 0; }' | cc -shared -xc - -o suture-other.so; cp suture-other.so gone";
     run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
     let paths = ["renamed.so", "suture-other.so", "gone"].map(|name| pair.directory().join(name));
     let [a, b, c] = paths.each_ref().map(|path| format!("-agentpath:{}", path.display()));

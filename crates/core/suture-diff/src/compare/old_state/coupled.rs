@@ -79,9 +79,11 @@ fn lock_words(version: Version<'_, '_>) -> Vec<(Constant, bool)> {
 /// Whether the last instruction exchanges with a register that holds the constant 1.
 fn is_set_to_one(code: &[Instruction]) -> bool {
     let Some((exchange, before)) = code.split_last() else { return false };
-    let (mut factory, mut register) = (InstructionInfoFactory::new(), exchange.op1_register().full_register());
+    let (mut factory, mut register) =
+        (InstructionInfoFactory::new(), exchange.op1_register().full_register());
     for instruction in before.iter().rev() {
-        let is_written = |used: &UsedRegister| used.register().full_register() == register && writes(used.access());
+        let is_written =
+            |used: &UsedRegister| used.register().full_register() == register && writes(used.access());
         if !factory.info(instruction).used_registers().iter().any(is_written) {
             continue;
         }

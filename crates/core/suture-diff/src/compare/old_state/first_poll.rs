@@ -37,7 +37,8 @@ pub(super) fn sites(program: &Program<'_, '_>, main: EntityId, function: EntityI
 /// Whether `main` leads to the function by direct calls, none of them in its loops. A spawned task is polled through a table.
 fn is_polled_once(program: &Program<'_, '_>, main: EntityId, function: EntityId) -> bool {
     let (pollers, loops) = (program.index().above(vec![function], &|_| true), program.loops(main));
-    let polls = |site: &Site| program.local_callee(main, *site).is_some_and(|callee| pollers.contains(&callee));
+    let polls =
+        |site: &Site| program.local_callee(main, *site).is_some_and(|callee| pollers.contains(&callee));
     pollers.contains(&main) && !loops.iter().flatten().any(polls)
 }
 
@@ -48,8 +49,9 @@ fn states(program: &Program<'_, '_>, function: EntityId) -> Option<Site> {
         .find(|site| graph.code[*site].flow_control() == FlowControl::IndirectBranch)?;
     let [_, ended, _, _, ..] = graph.next[jump][..] else { return None };
     let (panic, _) = graph.calls.range(ended..).next()?;
-    let is_unknown =
-        |(site, callee): (&Site, &Option<_>)| callee.is_none() && graph.code[*site].mnemonic() == Mnemonic::Jmp;
+    let is_unknown = |(site, callee): (&Site, &Option<_>)| {
+        callee.is_none() && graph.code[*site].mnemonic() == Mnemonic::Jmp
+    };
     (program.callee(function, *panic).contains("async_fn_resumed") && !graph.calls.iter().any(is_unknown))
         .then_some(jump)
 }

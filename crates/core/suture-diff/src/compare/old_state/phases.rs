@@ -52,7 +52,15 @@ pub(super) struct Phases<'a, 'd> {
 impl<'a, 'd> Phases<'a, 'd> {
     pub(super) fn new(program: &'a Program<'a, 'd>, is_live: &'a dyn Fn(EntityId) -> bool) -> Self {
         let (first, once) = (first_functions(program.side), std::cell::OnceCell::new());
-        Self { program, is_live, first, known: Memo::new(), regions: Memo::new(), first_polls: Memo::new(), once }
+        Self {
+            program,
+            is_live,
+            first,
+            known: Memo::new(),
+            regions: Memo::new(),
+            first_polls: Memo::new(),
+            once,
+        }
     }
 
     /// The phase of a function, if it runs early.

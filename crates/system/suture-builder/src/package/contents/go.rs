@@ -39,7 +39,9 @@ fn describe(info: &GoBuildInfo<'_>, found: &mut Contents) {
     let has_main_module = info.modules.lines().any(|line| line.starts_with("mod\t"));
     match (info.package(), release(info.version)) {
         _ if has_main_module => {}
-        (Some(package), Some(version)) if package.starts_with("cmd/") => found.add(&Go, "toolchain", &version),
+        (Some(package), Some(version)) if package.starts_with("cmd/") => {
+            found.add(&Go, "toolchain", &version);
+        }
         _ => found.lacks(
             None,
             "the Go program doesn't record its main module",

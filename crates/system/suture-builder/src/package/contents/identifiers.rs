@@ -157,7 +157,9 @@ impl Identifier for Debian {
                 None
             }
             Ownership::Unverified(package) if replaced.is_some() => Some((
-                format!("the file was replaced, and dpkg's log doesn't show which version of {package} still runs"),
+                format!(
+                    "the file was replaced, and dpkg's log doesn't show which version of {package} still runs"
+                ),
                 "restart the process".to_owned(),
             )),
             Ownership::Unverified(package) => Some((

@@ -69,7 +69,8 @@ pub(super) fn read(jar: &dyn JarFiles, path: &str, found: &mut Contents) {
     let damaged = |found: &mut Contents, name: &str| {
         found.lacks(None, &format!("its {name} can't be read"), Remedy::Advice("install the jar again"));
     };
-    let properties = |name: &str| Some(suture_text::properties::parse(&jar.content(name, PROPERTIES_BYTES_MAX)?));
+    let properties =
+        |name: &str| Some(suture_text::properties::parse(&jar.content(name, PROPERTIES_BYTES_MAX)?));
     let mut artifacts = Vec::new();
     for name in jar
         .names()

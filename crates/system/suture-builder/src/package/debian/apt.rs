@@ -10,9 +10,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{archives, dpkg};
 use super::buildinfo::BuildInfo;
 use super::version::without_epoch;
+use super::{archives, dpkg};
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::package::distribution::{Origins, Package};
@@ -81,7 +81,8 @@ fn configure(root: &Root, sources: [(&str, String); 3], lists: Lists) -> io::Res
         fs::write(top.join("etc/apt/sources.list.d").join(name), text)?;
     }
     let has_packages = lists == Lists::All;
-    let settings = format!("{SETTINGS}Acquire::IndexTargets::deb::Packages::DefaultEnabled \"{has_packages}\";\n");
+    let settings =
+        format!("{SETTINGS}Acquire::IndexTargets::deb::Packages::DefaultEnabled \"{has_packages}\";\n");
     fs::write(top.join("apt.conf"), settings)?;
     copy_status(root)
 }
@@ -95,7 +96,12 @@ fn copy_status(root: &Root) -> io::Result<()> {
 }
 
 /// Fetches the lists of all archives. It must precede every other use of apt for a root.
-pub(super) fn update(watch: &Watch, root: &Root, origins: Origins<'_>, lists: Lists) -> Result<(), BuildError> {
+pub(super) fn update(
+    watch: &Watch,
+    root: &Root,
+    origins: Origins<'_>,
+    lists: Lists,
+) -> Result<(), BuildError> {
     let failed = || BuildError::doing("preparing the search for packages");
     let added: String =
         origins.archives.iter().map(|archive| archives::added(archive)).collect::<Result<_, _>>()?;
@@ -150,7 +156,8 @@ pub(super) fn install_recorded(
     let mut wanted = Vec::new();
     for (name, version) in &record.dependencies {
         if let Some(file) = directory.and_then(|directory| find_deb(directory, name, Some(version))) {
-            wanted.push(offer(root, name, &file).map_err(|error| BuildError::input("package", &file, error))?);
+            wanted
+                .push(offer(root, name, &file).map_err(|error| BuildError::input("package", &file, error))?);
         } else if available.contains(&**name) {
             wanted.push(name.into());
         }
@@ -200,7 +207,7 @@ pub(super) fn download(
         .and_then(|_| find_deb(into, bare, None).ok_or_else(|| "apt fetched no such file".to_owned()));
     let file = file.map_err(|said| PackageError::NotInstalled { package: wanted, said })?;
     if let Some((kept, name)) = origins.cache.map(|cache| cache.join(KEPT)).zip(file.file_name()) {
-        let copy = |to: &mut fs::File| std::io::copy(&mut fs::File::open(&file)?, to).map(drop);
+        let copy = |to: &mut fs::File| io::copy(&mut fs::File::open(&file)?, to).map(drop);
         // Without the copy, it is downloaded again.
         let _ = fs::create_dir_all(&kept).and_then(|()| suture_os::files::replace(&kept.join(name), copy));
     }
@@ -278,12 +285,20 @@ fn prefer(root: &Root, pins: &str) -> Result<(), BuildError> {
         .map_err(BuildError::doing("choosing versions"))
 }
 
-pub(super) fn install(watch: &Watch, root: &Root, verb: &[&str], packages: &[PathBuf]) -> Result<(), BuildError> {
+pub(super) fn install(
+    watch: &Watch,
+    root: &Root,
+    verb: &[&str],
+    packages: &[PathBuf],
+) -> Result<(), BuildError> {
     let failed = || BuildError::doing("installing packages");
     let dpkg = format!("Dir::Bin::dpkg={}", dpkg::wrapper(root).map_err(failed())?.display());
     copy_status(root).map_err(failed())?;
     let mut apt = command("apt-get", root);
-    apt.env_remove("TMPDIR").args(["-o", &dpkg, "-q", "--yes", "--allow-downgrades"]).args(verb).args(packages);
+    apt.env_remove("TMPDIR")
+        .args(["-o", &dpkg, "-q", "--yes", "--allow-downgrades"])
+        .args(verb)
+        .args(packages);
     let installed = tool::attempt(watch, &mut apt);
     root.check()?;
     Ok(installed?.map(drop).map_err(|said| PackageError::NoDependencies { said })?)

@@ -62,7 +62,7 @@ struct Entry {
 
 /// Where the content of a file comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Ownership {
+pub(in crate::package) enum Ownership {
     /// No package lists the file.
     Unpackaged,
     /// It is a file of this version of a package.
@@ -91,7 +91,7 @@ impl Database {
     }
 
     /// Identifies the content that was loaded from `path`. `md5` gives its digest, if a package may have it.
-    pub fn identify(
+    pub(in crate::package) fn identify(
         &self,
         path: &str,
         md5: impl FnOnce() -> Option<String>,
@@ -291,7 +291,8 @@ fn bytes(file: impl Read) -> Vec<u8> {
 
 fn text(file: impl Read) -> String {
     // The strict conversion is several times faster.
-    String::from_utf8(bytes(file)).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
+    String::from_utf8(bytes(file))
+        .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
 }
 
 #[cfg(test)]

@@ -174,7 +174,10 @@ impl Applied {
 }
 
 /// The old code of a patch that has just gone on, after calls that were under way have had time to return.
-pub(in crate::engine) fn lasting_old_code(patches: &dyn Fn() -> Result<Vec<Applied>, Refusal>, id_start: &str) -> Vec<OldCode> {
+pub(in crate::engine) fn lasting_old_code(
+    patches: &dyn Fn() -> Result<Vec<Applied>, Refusal>,
+    id_start: &str,
+) -> Vec<OldCode> {
     const LOOKS_MS: [u64; 4] = [10, 40, 150, 300];
     let look = || match patches() {
         Ok(all) => {

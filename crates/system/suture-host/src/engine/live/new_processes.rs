@@ -14,8 +14,7 @@ use crate::Failure;
 const PASSES_MAX: usize = 20;
 
 /// Selects the processes that match a predicate, given the rows of earlier passes.
-type Choose<'c> =
-    dyn Fn(&[Row], &dyn Fn(&Process) -> bool) -> Result<(Vec<i32>, Unexamined), Failure> + 'c;
+type Choose<'c> = dyn Fn(&[Row], &dyn Fn(&Process) -> bool) -> Result<(Vec<i32>, Unexamined), Failure> + 'c;
 
 /// Operates on the processes that `choose` finds until there are no more, and adds them to `rows`.
 pub(super) fn catch_up(

@@ -85,8 +85,7 @@ pub fn run(
 ) -> Result<Operated, Failure> {
     let goal = request.goal;
     let parts = ordered(patch, goal);
-    let (pids, mut unexamined) =
-        choose(targets, &[], &|target| target.is_concerned(&parts))?;
+    let (pids, mut unexamined) = choose(targets, &[], &|target| target.is_concerned(&parts))?;
     act.on_each(concerned(&parts, &pids));
     act.on_first_interruption(|| engine().0.iter().for_each(|engine| engine.interrupt()))?;
     let mut rows = operate_on_all(request, &parts, &pids, stop);

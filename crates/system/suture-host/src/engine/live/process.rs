@@ -1,8 +1,8 @@
 //! A running process, as all engines see it.
 
+use super::View;
 use super::outcome::Refusal;
 use super::patch_name::Part;
-use super::View;
 use crate::engine::{Module, engine};
 
 /// A process that was examined without being stopped.

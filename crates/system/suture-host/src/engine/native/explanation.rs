@@ -45,11 +45,19 @@ fn explain_for(pid: i32, part: &Part<'_>, refusal: &Refusal) -> neutral::Refusal
         (Refusal::WrongBuild { found, .. }, Part::Delta(delta, _)) => {
             let new = &delta.meta.new.build_id;
             match found.iter().find(|(_, build_id)| build_id == new) {
-                Some((name, _)) => worded(refusal, format!("{name} is already build {new}, which the delta calls the new one"), "if that is the build without the fix, make the delta again with --old and --new exchanged"),
+                Some((name, _)) => worded(
+                    refusal,
+                    format!("{name} is already build {new}, which the delta calls the new one"),
+                    "if that is the build without the fix, make the delta again with --old and --new exchanged",
+                ),
                 None => explain(pid, refusal),
             }
         }
-        (Refusal::NotApplied, Part::Delta(_, id) | Part::Id(id)) => worded(refusal, format!("the process has no patch with the id {id}"), &format!("`suture ps --pid {pid}` lists the patches that it has")),
+        (Refusal::NotApplied, Part::Delta(_, id) | Part::Id(id)) => worded(
+            refusal,
+            format!("the process has no patch with the id {id}"),
+            &format!("`suture ps --pid {pid}` lists the patches that it has"),
+        ),
         _ => explain(pid, refusal),
     }
 }

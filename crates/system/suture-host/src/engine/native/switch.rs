@@ -8,8 +8,8 @@ use suture_patch::Told;
 use suture_process::{Patch, Request, TargetProcess};
 
 use super::{config, examine, explanation};
-use crate::engine::live::applied::lasting_old_code;
 use crate::engine::live::View as _;
+use crate::engine::live::applied::lasting_old_code;
 use crate::engine::live::operate::{Goal, OperationRequest, StopOptions};
 use crate::engine::live::patch_name::Part;
 use crate::engine::live::row::{Replaced, Row};
@@ -38,8 +38,11 @@ pub(super) fn operate(
         let leaves_nothing = matches!(part(patch), Some(Part::Delta(delta, _))
             if !delta.meta.kind.is_go() && delta.meta.report.already_run.is_empty());
         let may_be_on = outcome.is_success() && goal != Goal::Revert;
-        let old_code =
-            if may_be_on && !leaves_nothing { lasting_old_code(&|| examine(pid)?.patches(), patch) } else { Vec::new() };
+        let old_code = if may_be_on && !leaves_nothing {
+            lasting_old_code(&|| examine(pid)?.patches(), patch)
+        } else {
+            Vec::new()
+        };
         let name = name.clone();
         Row { pid, name, patch: patch.to_owned(), replaced: Vec::new(), old_code, outcome }
     };
@@ -61,8 +64,9 @@ pub(super) fn operate(
         Part::Every => None,
     });
     let patches = patches.chain(every.iter().map(|patch| Patch::Id(&patch.id)));
-    let requests: Vec<Request<'_>> =
-        patches.map(|patch| Request { goal: native_goal(goal), patch, deadline, stop_all, replace, beside }).collect();
+    let requests: Vec<Request<'_>> = patches
+        .map(|patch| Request { goal: native_goal(goal), patch, deadline, stop_all, replace, beside })
+        .collect();
     if requests.is_empty() {
         let outcome = Outcome { end: End::Already, pause_us: 0, hooks_ms: None, attempts: 0 };
         return vec![row("", outcome)];
