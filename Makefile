@@ -25,7 +25,7 @@ list_or_refuse = $(if $(call unknown,$1),$(error `$@` has no NAME `$(call unknow
 describe = sed -n 's/^\([a-z-]*\):.*\#\# /\1\t/p' $1
 
 try: ## patches a real ZooKeeper group under load; needs no root
-	@demo/try
+	@PROFILE=$(if $(filter file,$(origin PROFILE)),try,$(PROFILE)) demo/try
 
 demo: $(call selected,$(DEMOS)) ## patches a stock redis under load; NAME=etcd runs another demo, and NAME=list shows them
 	@$(call list_or_refuse,$(DEMOS),demo/demos.mk)

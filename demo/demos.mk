@@ -9,11 +9,11 @@ CHAIN = cd demo/chain && CARGO_TARGET_DIR=$(CURDIR)/target/chain
 redis-demo: setup ## puts security updates into a stock redis under load, and takes them out (a quarter of an hour)
 	@PROFILE=release demo/run
 
-zookeeper-demo: ## rolls a security fix over three stock ZooKeeper members under load, and takes a bad patch back (a minute after the build)
+zookeeper-demo: ## rolls a security fix over three stock ZooKeeper members under load, and rolls a bad patch back (a minute after the build)
 	@scripts/setup --only gcc:gcc /usr/include/stdio.h:libc6-dev patch:patch bwrap:bubblewrap javac:default-jdk-headless mvn:maven
 	@demo/run --zookeeper good-patch bad-patch
 
-etcd-demo: setup ## rolls a security fix over three stock etcd members under load, and takes a bad patch back (needs root; twenty minutes, the first time)
+etcd-demo: setup ## rolls a security fix over three stock etcd members under load, and rolls a bad patch back (needs root; twenty minutes, the first time)
 	@demo/run --etcd good-patch bad-patch
 
 cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and changes a rule at one height (ten minutes, the first time)
@@ -22,10 +22,10 @@ cometbft-demo: setup ## rolls a security fix over four CometBFT validators, and 
 agent-demo: setup ## the agent on a redis that is restarted and given a bad fix (five minutes, the first time)
 	@demo/run --agent
 
-fleet-demo: setup ## rolls two fixes out over six redis servers under load, takes a bad patch back, and shows it on a page (three minutes after the builds)
+fleet-demo: setup ## rolls two fixes out over six redis servers under load, rolls a bad patch back, and shows it on a page (three minutes after the builds)
 	@demo/run --fleet
 
-real-clients: setup ## rolls a fix over three nodes of Kafka, of geth, of litecoind and of rnacos under load, and takes it back (an hour, the first time)
+real-clients: setup ## rolls a fix over three nodes of Kafka, of geth, of litecoind and of rnacos under load, and rolls it back (an hour, the first time)
 	@demo/run --kafka good-patch bad-patch
 	@demo/run --geth good-patch
 	@demo/run --litecoind good-patch

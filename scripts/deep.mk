@@ -6,7 +6,7 @@ DEEP_CHECKS := test-slow test-pause test-dashboard test-chain lint-chain real sh
 .PHONY: test-deep
 test-deep: test-slow
 
-test-slow: setup ## the slow tests that CI leaves out, the drills on etcd, redis, corosync and the demo chain, and the documentation of the crates
+test-slow: setup ## the slow tests that CI leaves out, the drills on ZooKeeper, etcd, redis, corosync and the demo chain, and the documentation of the crates
 	@DEEP=1 scripts/test
 	@SUTURE_TEST_EVERY_CALL=1 scripts/test --test livepatch
 	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
@@ -14,6 +14,7 @@ test-slow: setup ## the slow tests that CI leaves out, the drills on etcd, redis
 	@$(MAKE) --no-print-directory differential SEEDS=0..96
 	@demo/run --short
 	@demo/run --agent
+	@demo/run --zookeeper good-patch bad-patch
 	@scripts/test-dashboard demo
 	@demo/run --etcd-module good-patch
 	@demo/run --redis-cluster good-patch

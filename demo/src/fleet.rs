@@ -74,13 +74,13 @@ fn require(holds: bool, otherwise: &str) -> Result<(), Failure> {
 impl Demo<'_> {
     fn fixes(&self) -> Result<(), Failure> {
         println!();
-        require(self.probe()? == [NODES, NODES], "both holes must be open at first")?;
+        require(self.probe()? == [NODES, NODES], "both vulnerabilities must be open at first")?;
         println!("\nA security fix: {}", FIX.title);
         self.roll_out(&FIX, "completed")?;
         require(self.probe()? == [0, NODES], "the fix has not closed its vulnerability everywhere")?;
         println!("\nA second fix, built without the first: {}", SECOND.title);
         self.roll_out(&SECOND, "completed")?;
-        require(self.probe()? == [0, 0], "a hole is open after the second fix")?;
+        require(self.probe()? == [0, 0], "a vulnerability is open after the second fix")?;
         let tally = self.load.tally();
         say("load", &tally.to_string());
         require(tally.failed == 0, "requests failed under the fixes")
@@ -111,10 +111,7 @@ impl Demo<'_> {
                 let counts = &answer["vulnerabilities"][0];
                 Ok(counts["exposed"] == open && counts["patched"] == patched)
             })?;
-            say(
-                "exposure",
-                &format!("{id}: {open} exposed, {patched} patched live; trying the hole confirms it"),
-            );
+            say("exposure", &format!("{id}: {open} exposed, {patched} patched live; a probe confirms it"));
             Ok(open)
         };
         FIXES.iter().map(count).collect()

@@ -117,7 +117,7 @@ pub(crate) fn tell(args: &Arguments) -> Result<(), Failure> {
     };
     let hole = fix.hole();
     check(hole, port, 0, true)?;
-    say("hole", hole.sentence());
+    say("flaw", hole.sentence());
     let mut figures = delta(&patching, &fix)?;
     let mut load = server::load(&fix.benchmark(), port)?;
     let clock = Instant::now();
@@ -191,7 +191,7 @@ fn operate(
         }
         let now = if is_open { "open" } else { "closed" };
         let stopped = operation.pause_us as f64 / 1000.0;
-        say(name, &format!("the process stood still for {stopped:.2} ms; the hole is {now}"));
+        say(name, &format!("the process stood still for {stopped:.2} ms; the vulnerability is {now}"));
         operations.push(operation);
     }
     meter.wait_for(quiet)?;
@@ -202,7 +202,8 @@ fn check(hole: Hole, port: u16, number: usize, is_open: bool) -> Result<(), Fail
     if hole.is_open(port, number)? == is_open {
         return Ok(());
     }
-    Err(if is_open { "the hole should be open" } else { "the hole should be closed" }.into())
+    Err(if is_open { "the vulnerability should be open" } else { "the vulnerability should be closed" }
+        .into())
 }
 
 fn commands(port: u16) -> Result<u64, Failure> {

@@ -149,7 +149,7 @@ fn report(out: &Path) -> Result<(), Failure> {
     let stored = GROUPS.iter().filter_map(|name| fs::read(out.join(name).join(FIGURES)).ok());
     let runs = stored.map(|bytes| serde_json::from_slice(&bytes)).collect::<Result<Vec<Run>, _>>()?;
     println!(
-        "\n| group | phase | takes | writes | failed at a member | late | slowest | elections or further rounds | lost connections |"
+        "\n| group | phase | takes | writes | retried at another member | late | slowest | elections or further rounds | lost connections |"
     );
     println!("{}|", "| --- ".repeat(9));
     for run in &runs {

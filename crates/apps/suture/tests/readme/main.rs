@@ -1,4 +1,4 @@
-//! Runs the commands in the README and the guides.
+//! Runs the commands in the guides. `scripts/try-readme` runs the one of the README.
 //!
 //! One shell per sequence of pages runs their `sh run` blocks in order, in the project root.
 
@@ -50,11 +50,6 @@ fn run(pages: &[&str]) -> String {
     let (said, why) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "{pages:?}\n{said}\n{why}");
     said.into_owned()
-}
-
-#[test]
-fn the_example_of_the_readme_patches_a_program() {
-    run(&["README.md"]);
 }
 
 #[test]

@@ -25,7 +25,7 @@ pub(super) fn svg(runs: &[Run]) -> Result<String, Failure> {
         let point = |(second, (slowest, _)): (&u64, &(f64, bool))| (*second as f64 + 0.5, *slowest);
         let high = seconds.values().map(|(slowest, _)| slowest * 1.25).fold(1.0, f64::max);
         let title = format!(
-            "{}: the slowest write of each second. A dot marks one in which a write failed at a member.",
+            "{}: the slowest write of each second. A dot marks one in which a write went to another member.",
             run.program
         );
         panel.draw(&Text::new(title, (90, 14), FONT))?;
