@@ -1,11 +1,12 @@
-//! The record of a patch that the released version 0.1.0 has left in a process is read.
+//! The patch records and deltas that released versions have written are read.
 
-use suture_livepatch::image::{ImageState, decode};
+use suture_delta::format;
+use suture_delta::jvm::Fact;
+use suture_livepatch::image::{ImageState, PatchImage, decode};
 use suture_livepatch::memory::{Memory, MemoryError};
 
-const RECORD: &[u8] = include_bytes!("../../../../fixtures/released/patch-record");
-/// The base address of the captured image.
-const BASE: u64 = 0x558b_d479_b000;
+const OF_VERSION_0_1: &[u8] = include_bytes!("../../../../fixtures/released/patch-record");
+const WITH_STARTUP_CODE: &[u8] = include_bytes!("../../../../fixtures/released/patch-record-startup");
 
 struct Image {
     base: u64,
@@ -22,13 +23,24 @@ impl Memory for Image {
     }
 }
 
+/// Reads an image that was captured at `base`. The fixtures omit trailing zeros.
+fn read(record: &[u8], base: u64) -> PatchImage {
+    let mut bytes = record.to_vec();
+    bytes.resize(4096, 0);
+    decode(&Image { base, bytes }, base, &mut (1 << 20)).unwrap()
+}
+
+#[test]
+fn a_stored_record_names_the_code_that_has_already_run() {
+    let image = read(WITH_STARTUP_CODE, 0x5638_d6b2_5000);
+    let [code] = &image.record.already_run[..] else { panic!("{image:?}") };
+    assert_eq!((code.function.as_str(), code.why.as_str()), ("set_up", "runs only at startup"));
+    assert!(image.head.switch);
+}
+
 #[test]
 fn a_patch_of_the_released_version_is_known() {
-    let mut bytes = RECORD.to_vec();
-    // The fixture omits trailing zeros.
-    bytes.resize(4096, 0);
-    let image = Image { base: BASE, bytes };
-    let image = decode(&image, BASE, &mut (1 << 20)).unwrap();
+    let image = read(OF_VERSION_0_1, 0x558b_d479_b000);
     assert_eq!(
         (image.head.state, image.head.switch, image.head.by.as_str()),
         (ImageState::Applied, true, "root")
@@ -36,4 +48,21 @@ fn a_patch_of_the_released_version_is_known() {
     assert_eq!(image.record.name, "greet");
     let sites: Vec<&str> = image.record.sites.iter().map(|site| site.name.as_str()).collect();
     assert_eq!(sites, ["greet"]);
+}
+
+#[test]
+fn a_stored_delta_of_a_jar_keeps_its_conditions() {
+    let delta = format::read(include_bytes!("../../../../fixtures/released/jar-conditions.delta")).unwrap();
+    let [condition] = &delta.meta.kind.classes().unwrap().conditions[..] else { panic!("{:?}", delta.meta) };
+    assert_eq!((delta.meta.schema, condition.refuses), (13, false));
+    assert_eq!((condition.function.as_str(), condition.why.as_str()), ("Gate.<init>", "sets up Gate.limit"));
+    assert_eq!(condition.facts, [Fact::Initialised("Gate".to_owned()), Fact::Objects("Gate".to_owned())]);
+}
+
+#[test]
+fn a_stored_delta_of_go_keeps_the_packages_that_plugins_may_copy() {
+    let delta = format::read(include_bytes!("../../../../fixtures/released/go-plugins.delta")).unwrap();
+    let plugins = delta.meta.kind.go().unwrap().plugins.as_ref().unwrap();
+    assert_eq!((delta.meta.schema, plugins.hashes), (13, 448));
+    assert!(plugins.packages.iter().eq(["example.org/own/rule"]), "{plugins:?}");
 }
