@@ -1,6 +1,11 @@
 //! Somebody sets probes on the functions that a patch replaces: the program goes on, the new code
 //! runs, and the probes count.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
+
+use suture_process::TargetProcess;
+
 use crate::probes::{At, Probes};
 use crate::support::{Pair, Target};
 use crate::surroundings::require_root;
@@ -44,16 +49,16 @@ fn probes_on_replaced_functions_count_and_harm_nobody() {
     assert_eq!(target.ask("5"), OLD);
 }
 
-/// The jump in `same` covers the instructions at the offsets 2 and 5.
+/// The jump in `closed` covers the instructions at the offsets 0 and 3.
 #[test]
 fn probes_on_the_bytes_of_a_jump_refuse_the_switch_or_end_the_protection() {
     require_root();
     let pair = Pair::build("c/probed.c", "gcc -O2 -fcf-protection=none");
     pair.diff();
-    for offset in [2, 5] {
+    for offset in [0, 3] {
         let mut target = pair.start();
         assert_eq!(target.ask("5"), OLD);
-        let probes = Probes::set(&pair.old, &["same"], At::Offset(offset));
+        let probes = Probes::set(&pair.old, &["closed"], At::Offset(offset));
         assert_eq!(pair.operate(&["apply"], &target, &[]).code(), "foreign-code");
         probes.enable("0");
         assert_eq!(pair.operate(&["apply", "--dark"], &target, &[]).outcome(), "done");
@@ -63,7 +68,18 @@ fn probes_on_the_bytes_of_a_jump_refuse_the_switch_or_end_the_protection() {
         probes.enable("0");
         assert_eq!(pair.operate(&["toggle", "on"], &target, &[]).outcome(), "done");
         assert!(target.is_protected());
-        probes.enable("1");
+        // Not every kernel sets a probe on bytes that differ from the file. A debugger always does.
+        set_breakpoint(&pair, &target, offset);
         assert!(!target.is_protected());
     }
+}
+
+fn set_breakpoint(pair: &Pair, target: &Target, offset: usize) {
+    let file = std::fs::read(&pair.old).unwrap();
+    let build = suture_elf::Build::parse(&file).unwrap();
+    let entry = build.symbols().iter().find(|symbol| symbol.name == "closed").unwrap().address;
+    let process = TargetProcess::examine(target.pid()).unwrap();
+    let bias = process.modules.iter().find(|module| module.is_executable).unwrap().bias;
+    let memory = File::options().write(true).open(format!("/proc/{}/mem", target.pid())).unwrap();
+    memory.write_all_at(&[0xcc], bias + entry + offset as u64).unwrap();
 }
