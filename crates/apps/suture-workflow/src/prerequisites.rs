@@ -1,7 +1,7 @@
 //! Finds out before a build what would make it fail: a missing program, or a version of Go that can't be patched.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::Serialize;
 use suture_elf::runtime::GoBuildInfo;
@@ -28,7 +28,6 @@ const DPKG_SOURCE: Tool = Tool { program: "dpkg-source", package: "dpkg-dev" };
 const GIT: Tool = Tool { program: "git", package: "git" };
 const GO: Tool = Tool { program: "go", package: "golang-go" };
 const JAVAC: Tool = Tool { program: "javac", package: "default-jdk-headless" };
-const MMDEBSTRAP: Tool = Tool { program: "mmdebstrap", package: "mmdebstrap" };
 const MVN: Tool = Tool { program: "mvn", package: "maven" };
 
 impl Tool {
@@ -56,7 +55,7 @@ impl MissingTools {
         let mut tools = Self::default();
         for target in &update.targets {
             for step in target.steps.iter().filter(|step| obstacle(target, step, supply).is_none()) {
-                tools.add(target, step, &supply.cache);
+                tools.add(target, step);
             }
         }
         tools.required.retain(|tool| tool.is_missing());
@@ -78,14 +77,11 @@ impl MissingTools {
         tools
     }
 
-    fn add(&mut self, target: &Target, step: &Step, cache: &Path) {
+    fn add(&mut self, target: &Target, step: &Step) {
         match step.from.ecosystem {
             // A packaged jar is compared as it is published.
             Ecosystem::Debian if target.is_jar() => {}
-            Ecosystem::Debian => {
-                self.required.extend([BWRAP, DPKG_SOURCE]);
-                self.required.extend((!has_base_system(cache)).then_some(MMDEBSTRAP));
-            }
+            Ecosystem::Debian => self.required.extend([BWRAP, DPKG_SOURCE]),
             Ecosystem::Go => self.required.extend([BWRAP, GO]),
             Ecosystem::Cargo => self.required.extend([BWRAP, CARGO, CC]),
             Ecosystem::Maven => {
@@ -121,14 +117,6 @@ fn advice(tools: &BTreeSet<Tool>) -> String {
     let (programs, packages): (Vec<_>, Vec<_>) =
         tools.iter().map(|tool| (tool.program, tool.package)).unzip();
     format!("PATH has no {}; run `sudo apt-get install {}`", programs.join(", "), packages.join(" "))
-}
-
-/// `mmdebstrap` runs only until the cache has a base system.
-fn has_base_system(cache: &Path) -> bool {
-    let entries = cache.join("roots").read_dir().into_iter().flatten().flatten();
-    entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).any(|name| {
-        name.starts_with("base-") && name.split_once('.').is_some_and(|(_, ending)| ending == "tar")
-    })
 }
 
 /// Why the toolchain of a Go program rules out a live patch.

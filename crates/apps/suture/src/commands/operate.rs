@@ -30,8 +30,10 @@ pub(super) fn run(
     drop(progress);
     let operated = operated?;
     let exit = outcomes::answer(&operated, &ordered(patch, request.goal), console)?;
-    let reverted =
-        operated.rows.iter().filter(|row| request.goal == Goal::Revert && row.outcome.end == End::Done);
+    let reverted = operated
+        .rows
+        .iter()
+        .filter(|row| matches!(request.goal, Goal::Revert) && row.outcome.end == End::Done);
     let ids: Vec<_> = reverted.map(|row| row.patch.as_str()).collect();
     if !ids.is_empty() {
         for note in suture_workflow::leave::reapplied(&ids) {
