@@ -1,7 +1,7 @@
 //! Starts the daemons of Suture: as units of systemd, or else in the background.
 
 use std::fs::{self, File};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -10,7 +10,6 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use suture_host::{Failure, files};
 use suture_os::command::{Leftovers, succeed};
-use suture_trust::Digest;
 
 use super::write;
 
@@ -18,8 +17,8 @@ const THIS_PROGRAM: &str = "/proc/self/exe";
 const PACKAGED: &str = "/usr/bin/suture";
 /// A unit must not run a file that a user can change or remove.
 pub(crate) const INSTALLED: &str = "/usr/local/bin/suture";
-/// The SHA-256 of the copy at [`INSTALLED`]. An operator may have installed the program there too.
-pub(crate) const COPY_RECORD: &str = "/var/lib/suture/copied-program.sha256";
+/// The size and the time of the copy at [`INSTALLED`]. An operator may have installed the program there too.
+pub(crate) const COPY_RECORD: &str = "/var/lib/suture/copied-program";
 pub(crate) const UNIT_DIRECTORY: &str = "/etc/systemd/system";
 const TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -191,10 +190,15 @@ pub(crate) fn present_program() -> Option<&'static str> {
     [PACKAGED, INSTALLED].into_iter().find(is_same)
 }
 
+/// Changes whenever somebody installs another file at [`INSTALLED`], even with the same content.
+fn stamp() -> Option<String> {
+    let file = fs::symlink_metadata(INSTALLED).ok()?;
+    Some(format!("{} {}.{:09}\n", file.len(), file.mtime(), file.mtime_nsec()))
+}
+
 /// Whether the file at [`INSTALLED`] is the copy that Suture has made.
 pub(crate) fn is_copy() -> bool {
-    fs::read_to_string(COPY_RECORD)
-        .is_ok_and(|record| fs::read(INSTALLED).is_ok_and(|file| Digest::of(&file).to_string() == record))
+    fs::read_to_string(COPY_RECORD).is_ok_and(|record| stamp() == Some(record))
 }
 
 fn program() -> Result<&'static str, Failure> {
@@ -202,6 +206,6 @@ fn program() -> Result<&'static str, Failure> {
         return Ok(program);
     }
     let this = files::read(Path::new(THIS_PROGRAM), "this program")?;
-    write(Path::new(COPY_RECORD), 0o644, Digest::of(&this).to_string())?;
-    write(Path::new(INSTALLED), 0o755, this).map(|()| INSTALLED)
+    write(Path::new(INSTALLED), 0o755, this)?;
+    write(Path::new(COPY_RECORD), 0o644, stamp().unwrap_or_default()).map(|()| INSTALLED)
 }

@@ -16,7 +16,7 @@ team
 
 # From here on, the machine is a node only, with a stand-in for systemd.
 mv /var/lib/suture-server "$WORK/server"
-rm /usr/local/bin/suture /var/lib/suture/copied-program.sha256
+rm /usr/local/bin/suture /var/lib/suture/copied-program
 rm -r /var/lib/suture-builder
 stop "$(< /run/suture-server.pid)"
 server() { PORT=7443 start suture server --settings "$WORK/server/server.toml"; }
@@ -35,8 +35,9 @@ if [[ $1 =~ restart|disable ]] && [ -e "/run/$name" ]; then
   kill "$(< "/run/$name")" && flock /var/lib/suture/agent/lock rm "/run/$name"
 fi
 if [[ $* =~ restart|'enable --now' ]]; then
-  setsid $(sed -n 's/^ExecStart=//p' "$file") >> /var/log/journal.log 2>&1 &
-  echo $! > "/run/$name"
+  setsid sh -c "echo \$\$ > /run/$name && exec $(sed -n 's/^ExecStart=//p' "$file")" >> /var/log/journal.log 2>&1 &
+  # The caller kills what is left of this process group.
+  until [ -s "/run/$name" ]; do sleep 0.05; done
 fi
 END
 
@@ -101,12 +102,12 @@ ls elsewhere/precious /etc/suture/scan.toml $state/notes $unit /usr/local/bin/su
 grep Mine /etc/suture/agent.toml.saved /var/lib/suture/trust.saved/policy/9-mine.cedar
 cmp /etc/suture/agent.toml "$released/../../deploy/agent.toml"
 [ ! -e $state/fleet ] && [ ! -e /var/cache/suture/review ] && [ ! -L /etc/suture/trust ] || fail 'files are left'
-exits 0 suture audit show $state/channel/audit
+SUTURE_AUDIT_DIR=$state/channel/audit exits 0 suture audit show
 prints node.leave
 
 # Without its server, the node names the command that is left to run. An earlier release kept no record of its copy.
 join
-rm /var/lib/suture/copied-program.sha256
+rm /var/lib/suture/copied-program
 stop
 exits 1 suture leave --yes
 prints "suture fleet retire $NODE"
