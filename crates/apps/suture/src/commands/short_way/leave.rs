@@ -187,6 +187,10 @@ fn result(departure: &Departure, look: &Look) -> String {
             listed(&Vec::from_iter(names), 4)
         );
         page.prose(INDENT, "", Tone::Warn, &text);
+        if departure.node.is_some() {
+            let text = "Run `sudo suture revert --all` before this machine joins again, because no rollout takes these patches over or rolls them back.";
+            page.prose(INDENT, "", Tone::Warn, text);
+        }
     }
     page.finish()
 }
