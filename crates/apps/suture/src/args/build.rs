@@ -30,7 +30,7 @@ const OF_PACKAGES: [&str; 13] = [
 /// For a program that came with Debian or Ubuntu, choose the running process (--pid, --name,
 /// --unit), the package (--package) or the file (--installed). Suture builds the package again from
 /// its source. The result must be the program that runs, byte for byte, before the fix is built.
-/// This needs root and mmdebstrap.
+/// This needs root and bubblewrap.
 ///
 /// For a project of your own, name the source tree, the build command and the program that it makes
 /// (--source, --run, --artifact). Both builds are made from a copy of the tree, with the options

@@ -25,6 +25,8 @@ use crate::tree;
 const KEPT: &str = "packages";
 
 /// apt reads the system's settings, for its proxies. The system's hooks must not run for a root.
+///
+/// A recursive installation would hand dpkg a temporary directory, which its sandbox lacks.
 const SETTINGS: &str = r#"#clear DPkg::Pre-Install-Pkgs;
 #clear DPkg::Pre-Invoke;
 #clear DPkg::Post-Invoke;
@@ -37,6 +39,7 @@ APT::Architectures:: "amd64";
 DPkg::Options:: "--force-unsafe-io";
 DPkg::Chroot-Directory "/";
 DPkg::Install::Recursive "false";
+DPkg::Install::Recursive::Force "true";
 DPkg::Use-Pty "false";
 Dir::Bin::dpkg "/usr/bin/dpkg";
 Dir::Cache::pkgcache "pkgcache.bin";
