@@ -43,6 +43,7 @@ stop
 
 # A loader has closed the jar of a class that still runs.
 java_jar plugin 1.0.0 Plugin <<< 'package org.example.plugin; public class Plugin {}'
+mkdir -p org/example/plugin
 unzip -q plugin-1.0.0.jar Plugin.class -d org/example/plugin
 zip --quiet --recurse-paths plugin-1.0.0.jar org
 zip --quiet --delete plugin-1.0.0.jar Plugin.class
