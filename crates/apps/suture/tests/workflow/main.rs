@@ -49,6 +49,7 @@ scenarios! {
     restart_go
     restart_jars
     restart_packages
+    restart_stored
     sandboxed_crate
     scan_debian
     scan_imports
