@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # A crate's build script runs in the sandbox, the fix shows that script, and `reproduce` checks what the fix shows.
+stored=$(realpath "$(dirname "$0")/../../../../../../fixtures/released/team/crate.bundle")
 . "$(dirname "$0")/../machine.sh"
 
 rust_library 1.0.0 vulnerable
@@ -24,6 +25,9 @@ echo "$OUT" > built.json
 exits 0 cat fix.delta.patch
 prints '+++ b/answer-1.0.1/build.rs'
 prints '- std::hint::black_box(Some("vulnerable"))'
+# `reproduce` compares the bytes of this section, so an earlier release's must come out the same.
+review() { sed -n '/^# The new Cargo.lock/,$p' | awk '/^--- / { is_added = $2 == "/dev/null" } !is_added'; }
+diff <(tar --extract --to-stdout --file "$stored" documents/change.patch | review) <(review < fix.delta.patch)
 
 reproduces() {
   suture bundle create fix.delta --dossier dossier.toml --document fix.delta.patch -o fix.bundle
