@@ -72,7 +72,8 @@ impl Proofs {
 mod tests {
     #[test]
     fn a_stored_file_opens() {
-        let proofs: super::Proofs = serde_json::from_str(r#"{"0a1b":[["CVE-2099-0001","1.0-2"]]}"#).unwrap();
+        let stored = include_str!("../../../../../fixtures/released/fix/unaffected.json");
+        let proofs: super::Proofs = serde_json::from_str(stored).unwrap();
         assert!(proofs.0["0a1b"].contains(&("CVE-2099-0001".to_owned(), "1.0-2".to_owned())));
     }
 }

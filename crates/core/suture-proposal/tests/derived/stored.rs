@@ -3,11 +3,12 @@
 use suture_bundle::Payload;
 use suture_bundle::dossier::Origin;
 use suture_fleet_api::amendment::amended;
+use suture_fleet_api::proposal::Proposal;
 use suture_proposal::Authorship;
 use suture_proposal::bundle::{Delta, Made, Opened, Record};
 use suture_proposal::invitation::{Invitation, bare_groups};
 use suture_proposal::update::{Fate, Update, ported};
-use suture_trust::{Digest, TrustRoot};
+use suture_trust::{Digest, Envelope, TrustRoot};
 
 fn stored(name: &str) -> Vec<u8> {
     std::fs::read(format!("{}/../../../fixtures/released/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
@@ -135,4 +136,42 @@ fn a_stored_update_names_the_release_of_each_ported_fix() {
     let of = |fate| ported("0a1b", [(&update, &update.targets[0].steps[0].all(&fate))].into_iter());
     assert_eq!(of(Fate::Live)["CVE-2099-0001"].first().unwrap().version, "1.0.3");
     assert!(of(Fate::Open(String::new())).is_empty());
+}
+
+#[test]
+fn a_stored_bundle_of_a_crate_names_aliases_raised_versions_and_what_it_introduces() {
+    let Record { update, raised, .. } = Opened::read(&stored("team/crate.bundle")).unwrap().record;
+    assert!(update.holes["CVE-2099-0001"].aliases.contains("RUSTSEC-2099-0001"));
+    assert!(update.introduces.contains_key("CVE-2099-0002"));
+    assert_eq!((raised.len(), &*raised[0].name, &*raised[0].version), (1, "answer", "1.0.1"));
+}
+
+#[test]
+fn stored_evidence_names_the_probed_vulnerability_whether_it_is_signed_or_not() {
+    let text = |name| String::from_utf8(stored(name)).unwrap();
+    let (root, lines) =
+        (TrustRoot::parse(&text("team/crate-root.toml")).unwrap(), text("team/crate.bundle.intoto.jsonl"));
+    let envelopes: Vec<_> = lines.lines().map(|line| Envelope::parse(1, line.as_bytes()).unwrap()).collect();
+    let (bundle, now) = (Digest::of(&stored("team/crate.bundle")), "2026-12-31T00:00:00Z".parse().unwrap());
+    let signed = suture_trust::verify(&root, bundle, &envelopes, now).probed();
+    assert!(signed.covers(signed.0.keys(), "CVE-2099-0001"));
+    assert_eq!(signed, serde_json::from_slice(&stored("fix/crate.bundle.verified.json")).unwrap());
+}
+
+/// Its author signs it, so no byte may change.
+#[test]
+fn a_stored_restart_follows_its_live_patch() {
+    let json = stored("team/restart-proposal.json");
+    let proposal: Proposal = serde_json::from_slice(&json).unwrap();
+    assert_eq!(serde_json::to_vec(&proposal).unwrap(), json.trim_ascii_end());
+    assert_eq!(proposal.follows.unwrap(), ["goserver-answer-1.0.1"]);
+}
+
+#[test]
+fn stored_settings_state_a_consensus_class() {
+    let text = String::from_utf8(stored("team/agent-with-consensus.toml")).unwrap();
+    assert_eq!(
+        suture_agent::Settings::parse(&text).unwrap().consensus(),
+        [("rustserver".into(), false)].into()
+    );
 }

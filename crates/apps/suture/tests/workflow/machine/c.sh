@@ -73,8 +73,8 @@ cache_base_system() {
   cp -a /etc/{dpkg,group,passwd} "$base/etc"
   mkdir -p "$base/usr/bin"
   ln -s fakeroot-sysv "$base/usr/bin/fakeroot"
-  for package in build-essential fakeroot; do
-    printf '%s\n' "Package: $package" 'Status: install ok installed' 'Version: 1' 'Architecture: amd64' \
+  for package in build-essential dpkg fakeroot; do
+    printf '%s\n' "Package: $package" 'Status: install ok installed' 'Version: 2' 'Architecture: amd64' \
       "Maintainer: $MAINTAINER" 'Description: preinstalled' ''
   done > "$base/var/lib/dpkg/status"
 

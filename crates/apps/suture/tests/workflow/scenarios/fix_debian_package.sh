@@ -16,6 +16,8 @@ ln -sf "$HOME/key" /etc/hosts
 ln -sf /bin/false /usr/bin/setpriv
 chown daemon /var/log
 END
+# apt then treats one package as it treats many.
+echo 'DPkg::Install::Recursive::Minimum "0";' > /etc/apt/apt.conf.d/many
 deb helper 1 'First release.' postinst:/DEBIAN/postinst
 FIELD='Build-Depends: helper' c_package 1.0-1 vulnerable 'First release.'
 FIELD='Build-Depends: helper' c_package 1.0-1+deb12u1 fixed 'Fix CVE-2099-0001.'
