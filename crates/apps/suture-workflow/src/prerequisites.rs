@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use suture_elf::runtime::GoBuildInfo;
 use suture_fleet_api::software::Ecosystem;
+use suture_host::diagnosis::untested_go;
 use suture_host::software::Running;
 use suture_proposal::update::{Step, Target, Update};
 
@@ -126,5 +126,5 @@ pub(crate) fn unsupported_go(target: &Target, running: &[Running]) -> Option<Str
     let toolchain =
         file.components.iter().find(|part| part.ecosystem == Ecosystem::Go && part.name == "stdlib")?;
     let version = format!("go{}", toolchain.version.trim_start_matches('v'));
-    GoBuildInfo { version: &version, modules: "" }.untested(target.name())
+    untested_go(&version, target.name())
 }

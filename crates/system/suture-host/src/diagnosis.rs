@@ -16,6 +16,11 @@ use crate::engine::jvm;
 use crate::engine::native::explanation;
 use crate::{Failure, files};
 
+/// Why a program can't be patched, if that follows from its version of Go, such as `go1.13`.
+pub fn untested_go(version: &str, program: &str) -> Option<String> {
+    GoBuildInfo { version, modules: "" }.untested(program)
+}
+
 /// What stands in the way of a patch.
 #[derive(Default, Serialize)]
 pub struct Diagnosis {

@@ -129,7 +129,7 @@ fn a_broken_setup_signs_nothing() {
         (&["copy = ['missing']"], 2, "`missing` can't be copied"),
         (&["ready = 'sleep 600'", "limits.timeout = '1s'"], 2, "`ready` didn't end"),
         (&["warm_up = 'yes > much || true'", "limits.space_mib = 1"], 2, "the sandbox is full"),
-        (&["tests = 'false'"], 2, "without the patch, `tests` ended"),
+        (&["tests = 'false'"], 2, "without the patch, `tests` failed"),
         (&["load = './service 0; date +%N'"], 2, "two unpatched copies differ too"),
         (&["prove = 'x'"], 2, "line 10: unknown field `prove`"),
         (&["version = 2"], 2, "`version` must be 1"),
