@@ -100,7 +100,7 @@ fn what_operators_and_nodes_did_differently() {
         "web-1 skipped by cleo: it hangs",
         "web-5 retired after the start",
         "a+b joined after the start",
-        "the server restarted or failed over, and two went on",
+        "the server restarted or failed over, and two continued",
         "cleo replaced the plan; the changes include its limits",
         "cleo resumed the rollout after 1m 10s",
     ];

@@ -5,7 +5,7 @@ stored=$(realpath "$(dirname "$0")/../../../../../../fixtures/released/fix")
 
 mkdir -p /var/lib/suture/fix /opt/server
 cp -r "$stored/updates" /var/lib/suture/fix
-cd /opt/server
+cd /opt/server || exit
 cp "$stored/server-1.0.0.jar" .
 cp "$stored"/updates/*/new/answer-1.0.0.jar answer-1.0.1.jar
 ln -s answer-1.0.1.jar answer-1.0.0.jar
