@@ -1,12 +1,14 @@
 //! A machine that joins under a known name starts afresh, and gets the patch as a late node does.
 //!
 //! It may be the same machine with a new certificate. Its reports show that, and it then keeps its patch.
+//! A machine that brings the patch along under a new name is taken over: by its stage, or by a rollback.
 
 use super::Rollout;
 use crate::event::Event;
 use crate::generation::Generation;
 use crate::input::Refusal;
-use crate::node::Report;
+use crate::node::{Observed, Report};
+use crate::state::Member;
 
 impl Rollout {
     pub(super) fn replace_machine(&mut self, node: &str) -> Result<(), Refusal> {
@@ -22,6 +24,15 @@ impl Rollout {
             self.recall(node);
         }
         Ok(())
+    }
+
+    /// Whether a node that never had an order has the patch, as after it has left the fleet and joined again.
+    pub(super) fn brings_patch(&self, member: &Member, report: &Report) -> bool {
+        self.state.plan.method.is_live()
+            && member.is_planned()
+            && member.stage.is_none()
+            && member.is_unpatched()
+            && report.observed != Observed::Removed
     }
 
     /// It knows an order of the last machine, or its processes run what that one was told to run.

@@ -47,7 +47,9 @@ impl Rollout {
             member.stage.is_some() && member.is_unpatched() && report.observed != Observed::Removed;
         let harm_counts = member.stage.is_some() && !member.skipped && !member.retired;
         let harm = incident(member, &report).filter(|_| harm_counts && is_on(Guard::Harm));
-        let starts_over = (has_lost_order || has_patch_again) && is_on(Guard::LostOrders);
+        let is_undoing_all = self.state.phase == Phase::RollingBack && self.state.stage == 0;
+        let starts_over = (has_lost_order || has_patch_again) && is_on(Guard::LostOrders)
+            || is_undoing_all && self.brings_patch(member, &report);
         if !starts_over && in_flight && (report.generation == order.generation || !is_on(Guard::Generations))
         {
             self.take_outcome(node, order.desired, &report);

@@ -34,6 +34,12 @@ impl Rollout {
         self.call_off();
         // Retired nodes get the order too, in case they come back.
         self.take_back(|member| member.stage >= Some(from));
+        let brings_patch = |member: &Member| {
+            self.seen.last_report(member.slot).is_some_and(|report| self.brings_patch(member, report))
+        };
+        for node in self.names(|member| from == 0 && brings_patch(member)) {
+            self.recall(&node);
+        }
         if self.state.orders_may_be_lost && is_on(Guard::LostRollback) {
             let timeline = self.state.generation.term.timeline;
             let may_have_it = |member: &Member| {

@@ -38,7 +38,9 @@ impl Rollout {
     pub(super) fn is_in_doubt(&self, member: &Member) -> bool {
         !self.fresh_report(member).is_some_and(|report| {
             if report.generation == member.order.generation {
+                // A dark stage would switch off what the node has brought.
                 member.order.desired.is_met_by(report.observed)
+                    || self.brings_patch(member, report) && self.state.wanted() == Desired::On
             } else {
                 member.in_flight && self.seen.age_of_order(member) <= self.state.plan.attempt_timeout
             }

@@ -97,6 +97,7 @@ impl Agent {
 
     pub(crate) fn work(&mut self) -> Report {
         self.report.observed = match (self.order.desired, self.report.observed) {
+            (_, unchanged) if self.order == Order::default() => unchanged,
             (Desired::On, _) if self.fails => Observed::Partial,
             (Desired::On, _) => Observed::On,
             (Desired::Dark, _) => Observed::Dark,

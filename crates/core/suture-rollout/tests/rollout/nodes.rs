@@ -60,6 +60,33 @@ fn a_node_that_loses_part_of_its_patch_stops_the_rollout() {
 }
 
 #[test]
+fn a_node_that_joins_with_the_patch_is_taken_over() {
+    let mut fleet = Fleet::started(plan());
+    fleet.reach(Summary::Completed);
+    for (number, observed) in [(6, Observed::On), (7, Observed::Partial), (8, Observed::Off)] {
+        fleet.join(node(number));
+        fleet.agent(&node(number).name).report.observed = observed;
+    }
+    fleet.waits(Summary::Completed, &[], "n0 n1 n2 n3 n4 n5 n6 n7 n8");
+    assert_eq!(fleet.orders("n6"), [Desired::On]);
+}
+
+#[test]
+fn a_rollback_removes_a_patch_that_the_rollout_never_ordered() {
+    let mut fleet = Fleet::started(plan());
+    fleet.agent("n4").report.observed = Observed::On;
+    fleet.reach_soak(0);
+    fleet.agent("n5").report.observed = Observed::On;
+    fleet.ask(Request::RollBack(0)).unwrap();
+    fleet.waits(Summary::RolledBack, &[], "");
+    // The first was known to have it, and the second tells during the rollback.
+    for name in ["n4", "n5"] {
+        assert_eq!(fleet.orders(name), [Desired::Off, Desired::Removed]);
+    }
+    assert_eq!(fleet.orders("n3"), []);
+}
+
+#[test]
 fn nodes_that_are_not_ready_or_join_late_get_the_patch_later() {
     let mut fleet = Fleet::started(plan());
     fleet.agent("n0").away = true;

@@ -188,7 +188,7 @@ fn result(departure: &Departure, look: &Look) -> String {
         );
         page.prose(INDENT, "", Tone::Warn, &text);
         if departure.node.is_some() {
-            let text = "Run `sudo suture revert --all` before this machine joins again, because no rollout takes these patches over or rolls them back.";
+            let text = "A rollback can't reach this machine while it is outside the fleet. `sudo suture revert --all` removes the patches.";
             page.prose(INDENT, "", Tone::Warn, text);
         }
     }

@@ -62,14 +62,13 @@ exits 0 suture exposure RUSTSEC-2099-0002
 advisory CVE-2099-0003 crates.io answer 1.0.1
 eventually exits 3 suture propose CVE-2099-0003 --dry-run
 
-# A node that leaves keeps its patch, and no longer counts as protected. After a revert, it can join again.
+# A node that leaves keeps its patch, and no longer counts as protected. When it joins again, the rollout takes the patch over.
 exits 0 suture leave --yes
 prints 'CVE-2099-0001'
 prints "rustserver ($PID)"
 answers fixed
 exits 0 suture rollout status rustserver-answer-1.0.1 --json
 json '.patched == 0'
-exits 0 suture revert --all
 exits 0 suture join "$NODE_TOKEN" --daemon rustserver
 patched() { exits 0 suture rollout status CVE-2099-0001 --json && json '.patched == 1'; }
 eventually patched
