@@ -204,6 +204,9 @@ pub enum Refusal {
         /// Which limit, and how much is missing.
         limit: String,
     },
+    /// No mount shows this control group of the process.
+    #[error("the memory limit of the process is unknown, because no mount shows its control group {0}")]
+    UnknownMemoryLimit(String),
     /// A rule of the kernel or of a security module forbids the process to execute new memory.
     #[error("the process may not execute new memory ({call}): {rule}")]
     MemoryPolicy {
@@ -355,7 +358,9 @@ impl Refusal {
             Self::EmulatedCalls { .. } => "emulated-calls",
             Self::Unsupported(_) => "unsupported",
             Self::UnsupportedRuntime(_) => Runtime::CODE,
-            Self::NoResources { .. } | Self::LimitReached { .. } => "no-resources",
+            Self::NoResources { .. } | Self::LimitReached { .. } | Self::UnknownMemoryLimit(_) => {
+                "no-resources"
+            }
             Self::MemoryPolicy { .. } => "memory-policy",
             Self::Unwritable { .. } => "unwritable-memory",
             Self::Thread { .. } => "thread",
@@ -442,6 +447,9 @@ impl Refusal {
             Self::Unsupported(_) | Self::NoRoom { .. } => "restart the process with the fixed build",
             Self::UnsupportedRuntime(_) => Runtime::HELP,
             Self::LimitReached { .. } => "raise the limit named and try again",
+            Self::UnknownMemoryLimit(_) => {
+                "mount the machine's /sys/fs/cgroup where Suture runs, or give it CAP_SYS_ADMIN and the machine's pid namespace"
+            }
             Self::MemoryPolicy { .. } => "change the rule named, or restart the process with the fixed build",
             Self::Unwritable { .. } => "start the program without that kind of memory, with the fixed build",
             Self::Thread { .. } => "give the id of the process",

@@ -9,7 +9,7 @@ use suture_livepatch::operation::Goal;
 use suture_livepatch::outcome::Refusal;
 use suture_livepatch::switch::Direction;
 
-use crate::cgroup::{self, Group};
+use crate::cgroup::{Group, Hidden, Hierarchy};
 
 const PAGE: u64 = 4096;
 /// Overhead beyond the patch image and code pages: page tables, VMAs and per-CPU precharges.
@@ -38,9 +38,14 @@ pub(crate) fn check(pid: i32, image: &PatchImage) -> Result<(), Refusal> {
 /// Refuses if there may be no memory for `len` bytes plus overhead.
 pub(crate) fn any(pid: i32, len: u64) -> Result<(), Refusal> {
     let needed = len.saturating_add(BESIDES);
-    let groups = cgroup::of(pid, "memory");
-    let short = groups.iter().flat_map(Group::upwards);
-    let short = short.filter_map(|group| Some((less_than(needed, &group)?, group)));
+    let group = Hierarchy::Controller("memory").group_of(pid).or_else(|| Hierarchy::Unified.group_of(pid));
+    let group = match group {
+        Some(Ok(group)) => group,
+        // As in a chroot without /sys. The group has just had room for Suture, which is larger than a patch.
+        None | Some(Err(Hidden { is_ours: true, .. })) => return Ok(()),
+        Some(Err(Hidden { name, .. })) => return Err(Refusal::UnknownMemoryLimit(name)),
+    };
+    let short = group.upwards().filter_map(|group| Some((less_than(needed, &group)?, group)));
     let Some((left, group)) = short.min_by_key(|(left, _)| *left) else { return Ok(()) };
     Err(Refusal::LimitReached {
         call: "get memory",

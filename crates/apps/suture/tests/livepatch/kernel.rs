@@ -86,6 +86,16 @@ impl Drop for Group {
     }
 }
 
+/// What `doctor` says in a container that shares only the pids, and has run `setup`.
+fn diagnosis_in_container(target: &Target, setup: &str) -> String {
+    let script =
+        format!("mount -t tmpfs tmpfs /sys/fs/cgroup && {setup} && exec \"$0\" doctor {}", target.pid());
+    let mut command = Command::new("unshare");
+    command.args(["--cgroup", "--mount", "sh", "-c", &script, env!("CARGO_BIN_EXE_suture")]);
+    let text = String::from_utf8(command.output().unwrap().stdout).unwrap();
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
 #[test]
 fn a_frozen_process_is_refused_until_it_is_thawed() {
     require_root();
@@ -100,6 +110,8 @@ fn a_frozen_process_is_refused_until_it_is_thawed() {
     until("the frost", is_frozen);
     refused(&pair.operate(&["apply"], &target, &[]), "frozen", &["paused"]);
     assert!(pair.ps(&target)["why"].as_str().unwrap().contains("frozen"));
+    let diagnosis = diagnosis_in_container(&target, "true");
+    assert!(diagnosis.contains("frozen"), "{diagnosis}");
     group.set("cgroup.freeze", "0");
     until("the thaw", || !is_frozen());
     back_and_forth(&pair, &mut target);
@@ -133,6 +145,10 @@ fn a_process_whose_group_has_no_memory_left_is_refused_and_lives() {
     let process = pair.ps(&target);
     assert_eq!(process["patchable"], false, "{process}");
     assert!(process["why"].as_str().unwrap().contains("control group"), "{process}");
+    for (setup, expected) in [("true", "bytes left"), ("mount -t tmpfs tmpfs /proc/1", "is unknown")] {
+        let diagnosis = diagnosis_in_container(&target, setup);
+        assert!(diagnosis.contains(expected), "{diagnosis}");
+    }
     assert_eq!((maps(), target.ask("6")), (before, "6".to_owned()));
 
     let more: u64 = group.get(usage).parse().unwrap();
