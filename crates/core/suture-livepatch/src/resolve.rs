@@ -16,6 +16,7 @@ mod dynamic;
 mod hash;
 mod namespaces;
 mod order;
+mod private_unwinder;
 
 use std::collections::HashSet;
 
@@ -27,6 +28,7 @@ use crate::modules::Module;
 pub use copy_relocations::Copied;
 use dynamic::{Dynamic, HIDDEN, Tables, number};
 pub use order::Order;
+pub use private_unwinder::has_private_unwinder;
 
 /// Maximum number of objects of a link map.
 const OBJECTS_MAX: usize = 1 << 14;

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use suture_delta::model::{BuildKind, Delta, JUMP_LEN, Range};
+use suture_delta::model::{BuildKind, Delta, JUMP_LEN, Range, SectionKind};
 use suture_livepatch::image::{ImageState, PatchImage};
 use suture_livepatch::install::{self, Installation, Order};
 use suture_livepatch::modules::Module;
@@ -78,6 +78,21 @@ pub(crate) fn plan(
         pending_call::wait_for_return(target, &image.record, deadline)?;
         go::await_hook(target, &image.record, deadline)?;
         overwrites::unchanged(target, image)?;
+    }
+    let has_frames = match request.patch {
+        Patch::Delta { delta, .. } => {
+            delta.sections.iter().any(|section| section.kind == SectionKind::Frames)
+        }
+        Patch::Id(_) => image.is_some_and(|image| image.record.frames.is_some()),
+    };
+    if has_frames
+        && matches!(request.goal, Goal::Apply { .. } | Goal::Toggle(Direction::On))
+        && let Some(library) = bias.and_then(|bias| target.private_unwinder(bias))
+    {
+        return Err(Refusal::Unsupported(format!(
+            "{} was linked with -static-libgcc, so its exceptions would end the process at the new code: revert the patch if it is applied",
+            library.name
+        )));
     }
     let scope = Scope::new(target, module, leaving);
     let register_frames = unwinders(&request.patch, module, &scope);

@@ -14,9 +14,13 @@ fn program() -> Pair {
 }
 
 fn load_plugin(pair: &Pair, target: &mut Target) {
+    load_plugin_with(pair, target, &[]);
+}
+
+fn load_plugin_with(pair: &Pair, target: &mut Target, options: &[&str]) {
     let plugin = pair.directory().join("plugin.so");
     let source = root().join("fixtures/cpp/late_plugin.cpp");
-    run(Command::new("g++").args(["-shared", "-fPIC", "-o"]).args([&plugin, &source]));
+    run(Command::new("g++").args(options).args(["-shared", "-fPIC", "-o"]).args([&plugin, &source]));
     assert_eq!(target.ask(plugin.to_str().unwrap()), "1");
 }
 
@@ -37,6 +41,21 @@ fn a_cpp_plugin_ends_the_protection_until_the_patch_is_applied_again() {
     assert!(target.is_protected());
     assert_eq!(target.ask("throw"), "7");
     assert_eq!(pair.operate(&["apply"], &target, &LONG).outcome(), "already");
+}
+
+#[test]
+fn a_plugin_with_its_own_unwinder_ends_the_protection_and_refuses_the_patch() {
+    let pair = program();
+    let mut target = pair.start();
+    assert_eq!(target.ask("pass"), "11");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).outcome(), "done");
+    load_plugin_with(&pair, &mut target, &["-static-libgcc", "-static-libstdc++"]);
+    assert!(!target.is_protected());
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).code(), "unsupported");
+    assert_eq!(pair.operate(&["revert"], &target, &LONG).outcome(), "done");
+    let refused = pair.operate(&["apply"], &target, &LONG);
+    assert!(refused.json.to_string().contains("plugin.so was linked with -static-libgcc"), "{refused:?}");
+    assert_eq!(target.ask("throw"), "7");
 }
 
 #[test]
