@@ -102,11 +102,12 @@ fn an_instance_that_is_gone_is_refused_and_one_that_only_prints_is_not() {
 
 #[test]
 fn a_type_that_gets_another_id_is_refused() {
-    let options = "--check-cfg cfg(before) -C opt-level=2";
-    let rust = Pair::build_rust("rust/type_ids.rs", &format!("{options} --cfg before"));
+    let options = "--check-cfg cfg(before,renamed) -C opt-level=2";
+    let rust = ["before", "renamed"]
+        .map(|how| Pair::build_rust("rust/type_ids.rs", &format!("{options} --cfg {how}")));
     let cpp =
         ["g++ -O2 -DNAMESPACE", "clang++ -O2"].map(|compiler| Pair::build("cpp/versioned.cpp", compiler));
-    for pair in cpp.iter().chain([&rust]) {
+    for pair in cpp.iter().chain(&rust) {
         let ran = pair.try_diff(&[]);
         assert!(codes(&ran).iter().any(|told| told.starts_with("type-identity-changed")), "{ran:?}");
     }

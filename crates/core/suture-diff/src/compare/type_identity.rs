@@ -65,28 +65,36 @@ fn of_rust(same: &Same<'_, '_, '_>, pairs: &[(EntityId, EntityId)]) -> Option<Re
     if !same.new.has_rust || pairs.is_empty() {
         return None;
     }
-    // Otherwise such words are the fix's own constants, or the ids of types that it adds and removes.
+    // Otherwise such words may be the fix's own constants, and only count where the code has a `TypeId`.
     let is_getter =
         |(old, _): &(EntityId, EntityId)| names::demangle(same.old.entity(*old).name).ends_with("::type_id");
-    if rehashed(same).next().is_none() && !pairs.iter().any(is_getter) {
-        return None;
-    }
+    let may_all_be_ids = rehashed(same).next().is_some() || pairs.iter().any(is_getter);
     let gone = (0..same.old.entities.len() as EntityId).filter(|id| same.pairs.new_of(*id).is_none());
     let come = (0..same.new.entities.len() as EntityId).filter(|id| same.pairs.old_of(*id).is_none());
     let before = words(same.old, pairs.iter().map(|(old, _)| *old).chain(gone));
     let after = words(same.new, pairs.iter().map(|(_, new)| *new).chain(come));
     let (lost, fresh) = (lacking(&before, &after, same.new), lacking(&after, &before, same.old));
     // A type that the fix adds or removes has its id in code that only one build has.
-    let hits = |(old, new): &&(EntityId, EntityId)| lost.contains(old) && fresh.contains(new);
+    let hits = |(old, new): &&(EntityId, EntityId)| {
+        lost.contains(old) && fresh.contains(new) && (may_all_be_ids || has_type_id(same, *old))
+    };
     let alone = fresh.first().filter(|_| !lost.is_empty() && has_other_crates(same));
     let new = pairs.iter().find(hits).map(|(_, new)| new).or(alone)?;
     let message = "it has a type id that the old build lacks, and live values such as the keys of maps have the old one";
     let help = if has_other_crates(same) {
         format!("{USE_BUILD}; a crate that goes to an incompatible version needs a restart")
     } else {
-        "keep the type where it is in the source, and add new `impl` blocks and closures after it".to_owned()
+        "keep the name of the type and its place in the source, and add new `impl` blocks and closures after it".to_owned()
     };
     Some(refusal(RefusalCode::TypeIdentityChanged, same.new.entity(*new), message, &help))
+}
+
+/// Whether the debug information shows a `TypeId` in an old function, or in code that is inlined into it.
+fn has_type_id(same: &Same<'_, '_, '_>, function: EntityId) -> bool {
+    same.debug.old.is_some_and(|debug| {
+        let types = debug.uses(same.old.entity(function).address).unwrap_or_default().types;
+        types.iter().any(|id| debug.type_name(*id).is_ok_and(|name| name.contains("core::any::TypeId")))
+    })
 }
 
 /// Whether a word may be half of a hash. Numbers, addresses, masks and text are not.
