@@ -92,6 +92,10 @@ impl Scan<'_, '_> {
     fn instruction(&mut self, decoder: &Decoder<'_>, instruction: &Instruction) {
         let here = instruction.ip();
         let mine = self.relocations_until(instruction.next_ip());
+        let leaves = || is_near_branch(instruction) && !self.own.contains(&instruction.near_branch_target());
+        if mine.start == mine.end && !instruction.is_ip_rel_memory_operand() && !leaves() {
+            return;
+        }
         let constants = decoder.get_constant_offsets(instruction);
         let end = (instruction.next_ip() - self.own.start) as u32;
         let at = |offset: usize| (here - self.own.start) as u32 + offset as u32;
