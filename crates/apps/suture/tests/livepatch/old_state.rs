@@ -24,19 +24,19 @@ fn lists_the_stale(pair: &Pair, count: usize) {
 #[test]
 fn results_that_stay_in_use_are_found_with_gcc_and_clang() {
     for compiler in ["gcc -O2", "gcc -O0", "clang -O2"] {
-        lists_the_stale(&Pair::build("c/old_state.c", compiler), 20);
+        lists_the_stale(&Pair::build("c/old_state.c", compiler), 24);
     }
     lists_the_stale(&Pair::build("c/old_state.c", "gcc -O2 -shared -fPIC -DLIBRARY"), 3);
 }
 
 #[test]
 fn results_that_stay_in_use_are_found_in_cpp_programs() {
-    lists_the_stale(&Pair::build("cpp/old_state.cpp", "g++ -O2"), 7);
+    lists_the_stale(&Pair::build("cpp/old_state.cpp", "g++ -O2"), 8);
 }
 
 #[test]
 fn results_that_stay_in_use_are_found_in_rust() {
-    lists_the_stale(&Pair::build_rust("rust/old_state.rs", "-O -C codegen-units=1"), 5);
+    lists_the_stale(&Pair::build_rust("rust/old_state.rs", "-O -C codegen-units=1"), 6);
 }
 
 #[test]
@@ -60,6 +60,29 @@ fn a_process_that_has_run_the_fixed_code_is_not_protected() {
     assert_eq!(pair.operate(&["toggle", "off"], &target, &[]).exit, Some(0));
     assert_eq!(old_code(), Value::Null);
     assert_eq!(pair.operate(&["revert"], &target, &[]).exit, Some(0));
+}
+
+#[test]
+fn new_code_that_would_misread_live_objects_is_refused() {
+    let pair = |kind| Pair::build("c/misread.c", &format!("gcc -O2 -D{kind}"));
+    for (kind, refusal) in [
+        ("DIVISOR", "init-changed open_session"),
+        ("BOUND", "init-changed open_session"),
+        ("RELOADED", "init-changed limits"),
+        ("ROLES", "type-layout-changed log_in"),
+        ("HASH", "type-layout-changed place"),
+        ("MOVED", "initialiser-changed roles"),
+    ] {
+        assert_eq!(codes(&pair(kind).try_diff(&[])), [refusal], "{kind}");
+    }
+    for (kind, exit, answer) in [("FLAG", 6, "50"), ("CLAMP", 0, "42")] {
+        let pair = pair(kind);
+        pair.diff();
+        let mut target = pair.start();
+        assert_eq!(target.ask(""), answer);
+        assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(exit), "{kind}");
+        assert_eq!(target.ask(""), answer, "{kind}");
+    }
 }
 
 #[test]
@@ -92,9 +115,15 @@ fn only_a_hook_after_the_switch_repairs_with_a_changed_function() {
 
 #[test]
 fn a_suspended_coroutine_leaves_the_process_unprotected() {
-    for (kind, exit, answer) in
-        [("INLINE", 6, "old"), ("NAMED", 6, "old"), ("CONTEXTS", 6, "old"), ("ESCAPE", 0, "new")]
-    {
+    for (kind, exit, answer) in [
+        ("INLINE", 6, "old"),
+        ("REGISTER", 6, "old"),
+        ("INDIRECT", 6, "old"),
+        ("NAMED", 6, "old"),
+        ("CONTEXTS", 6, "old"),
+        ("ESCAPE", 0, "new"),
+        ("ALIGNING", 0, "new"),
+    ] {
         let pair = Pair::build("c/coroutines.c", &format!("gcc -O2 -fcf-protection=none -D{kind}"));
         pair.diff();
         let mut target = pair.start();
@@ -118,19 +147,21 @@ fn an_inlined_lock_in_an_object_is_released_by_the_version_that_took_it() {
         assert_eq!(pair.operate(&[verb], &target, &LONG).exit, Some(0));
     }
     let in_main = |options| Pair::build("c/member_lock.c", &format!("gcc -DIN_MAIN {options}"));
-    for options in ["-O2", "-O2 -DCOMPARING"] {
+    for options in ["-O2", "-O2 -DCOMPARING", "-O2 -DUNTYPED"] {
         assert_eq!(codes(&in_main(options).try_diff(&[])), ["never-returns begin"], "{options}");
     }
     in_main("-O2 -DCOUNTER").diff();
 }
 
 #[test]
-fn the_code_before_the_first_await_of_main_is_startup_code() {
-    for (more, exit, answer) in [("", 6, "9001 102"), ("--cfg repeated", 0, "101 102")] {
-        let options = format!("-O -C codegen-units=1 --check-cfg cfg(repeated) {more}");
+fn the_code_before_the_last_await_of_main_is_startup_code() {
+    for (more, exit, answer) in
+        [("", 6, "9001 102"), ("--cfg inlined", 6, "9001 102"), ("--cfg repeated", 0, "101 102")]
+    {
+        let options = format!("-O -C codegen-units=1 --check-cfg cfg(repeated,inlined) {more}");
         let pair = Pair::build_rust("rust/async_main.rs", &options);
         if exit == 6 {
-            lists_the_stale(&pair, 1);
+            lists_the_stale(&pair, 2);
         } else {
             pair.diff();
         }

@@ -2,21 +2,26 @@
 //!
 //! - Results of old code that stay in use leave the process unprotected (`results`).
 //! - A variable that new code would misread refuses the change (`variables`).
+//! - So does a member (`members`), or a table whose entries new code would look for elsewhere (`hashes`).
 //! - A caller between two functions that depend on each other is waited for (`coupled`).
 
+mod async_main;
 mod callbacks;
+mod coroutines;
 mod coupled;
-mod first_poll;
 mod graph;
+mod hashes;
 mod index;
 mod kept;
 mod lazy;
 mod library;
-mod null_pointers;
+mod members;
+mod methods;
 mod outputs;
 mod phases;
 mod program;
 mod results;
+mod tracer;
 mod values;
 mod variables;
 
@@ -27,6 +32,7 @@ use suture_delta::report::AlreadyRun;
 
 use super::emission::hook;
 use super::never_returns::Lasting;
+use super::stale_pointers::is_reordered;
 use crate::equivalence::{Changed, Same};
 use crate::options::{Options, decision};
 use crate::side::EntityId;
@@ -86,11 +92,17 @@ pub(super) fn compare(
         let stale = stale.filter(|stale| !is_repaired(id, stale));
         let maker = edits.iter().find(|edit| stale.is_some() && edit.old.function == id);
         found.refusals.extend(maker.and_then(|maker| {
-            variables::outgrown(maker, &edits).or_else(|| null_pointers::check(maker, &edits))
+            variables::outgrown(maker, &edits)
+                .or_else(|| members::unset(maker, &edits, !options.compatible_types.is_empty()))
         }));
         found.already_run.extend(stale.map(|stale| AlreadyRun { function: old.name(id), why: stale.why }));
     }
-    let suspending = old.index().above(suspenders(&old), &|_| true);
+    if hooked.is_empty() {
+        found.refusals.extend(edits.iter().filter_map(hashes::check).chain(members::renumbered(&edits)));
+    }
+    let moved = overwritten.iter().filter(|pair| !old.is_variable(pair.0) && is_reordered(same, **pair));
+    found.refusals.extend(moved.filter_map(|(id, _)| variables::moved(&old, *id)));
+    let suspending = coroutines::suspending(&old);
     found.already_run.extend(edits.iter().filter(|edit| suspending.contains(&edit.old.function)).map(
         |edit| AlreadyRun {
             function: old.name(edit.old.function),
@@ -118,18 +130,6 @@ pub(super) fn compare(
     }
     changed.sort_by_key(|(_, id, _)| *id);
     changed.dedup_by_key(|(_, id, _)| *id);
-    found
-}
-
-/// The functions that leave their stack for that of another coroutine.
-fn suspenders(program: &Program<'_, '_>) -> Vec<EntityId> {
-    let mut found = program.users_of(&library::switches_stacks);
-    found.extend(&program.index().stack_switchers);
-    // Without a second stack, `setcontext` is a `longjmp`.
-    let jumping = program.users_of(&|name| name == "setcontext");
-    if !jumping.is_empty() && !program.users_of(&|name| name == "makecontext").is_empty() {
-        found.extend(jumping);
-    }
     found
 }
 

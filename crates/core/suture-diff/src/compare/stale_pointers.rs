@@ -14,6 +14,7 @@ use crate::equivalence::{Changed, Same};
 use crate::side::{EntityId, Side};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
+pub(super) use constants::is_reordered;
 pub(super) use partners::kept_pointers;
 
 /// Refuses each change that may leave a stale pointer.

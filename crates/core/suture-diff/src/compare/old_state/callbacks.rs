@@ -1,21 +1,30 @@
-//! Finds the calls that reach a function through a pointer in a table or a variable.
+//! Finds the calls that reach a function through a pointer in a table, a variable or an object.
 
 use std::collections::BTreeSet;
 
 use super::graph::Site;
 use super::index::Target;
 use super::kept::stored_by_call;
-use super::library;
 use super::phases::{Paths, Phases};
 use super::program::Program;
 use super::values::{Place, Source};
+use super::{library, methods};
 use crate::side::EntityId;
 
 /// How many users of a table or a variable are read. Beyond that, the name of the function decides.
 const USERS_MAX: usize = 64;
 
 /// The indirect calls that may reach a function.
-pub(super) fn calls(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
+pub(super) fn calls(phases: &Phases<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
+    let mut found = calls_by_name(phases.program, function);
+    if is_callback(phases.program, function) {
+        found.extend(methods::early_calls(phases, function));
+    }
+    found
+}
+
+/// Those that read the pointer from a table or a variable.
+pub(super) fn calls_by_name(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
     if !is_callback(program, function) {
         return Vec::new();
     }
@@ -38,8 +47,7 @@ pub(super) fn calls(program: &Program<'_, '_>, function: EntityId) -> Vec<(Entit
 /// Whether early code may call a function through a pointer.
 pub(super) fn runs_early(phases: &Phases<'_, '_>, function: EntityId) -> bool {
     let is_early = |(caller, site)| phases.at(caller, site, Paths::Any).is_some();
-    is_hidden_constructor(phases.program, function)
-        || calls(phases.program, function).into_iter().any(is_early)
+    is_hidden_constructor(phases.program, function) || calls(phases, function).into_iter().any(is_early)
 }
 
 /// Whether the build doesn't show all callers of a function whose name says that it sets something up.
@@ -48,7 +56,7 @@ pub(super) fn is_hidden_constructor(program: &Program<'_, '_>, function: EntityI
         && (is_callback(program, function) || program.is_exported(function))
 }
 
-fn is_callback(program: &Program<'_, '_>, function: EntityId) -> bool {
+pub(super) fn is_callback(program: &Program<'_, '_>, function: EntityId) -> bool {
     let is_taken = |user| program.graph(user).taken.contains(&Target::Local(function));
     !program.index().pointers_to(function).is_empty() || program.index().users(function).any(is_taken)
 }

@@ -10,9 +10,9 @@ use super::outputs::{Constant, Version};
 use super::program::{Program, Wait};
 use super::results::Change;
 use super::values::{Source, Store, THREAD};
-use crate::data;
 use crate::dataflow::writes;
 use crate::side::EntityId;
+use crate::{data, names};
 
 /// The work that one version of a function does and another function may rely on.
 #[derive(Default)]
@@ -26,7 +26,8 @@ struct Duties {
 }
 
 impl Duties {
-    fn of(version: Version<'_, '_>, spinlocks: &BTreeSet<Constant>) -> Self {
+    /// `has_member_lock` says that the fix changes a spinlock that stays held, so any cleared member may release it.
+    fn of(version: Version<'_, '_>, spinlocks: &BTreeSet<Constant>, has_member_lock: bool) -> Self {
         let Version { program, function, .. } = version;
         let (values, mut duties, mut locks) = (program.values(function), Self::default(), Vec::new());
         for (site, call) in &values.calls {
@@ -45,6 +46,11 @@ impl Duties {
             })
         });
         duties.locks = unpaired.map(|(_, name, lock)| (name.clone(), lock.clone())).collect();
+        if has_member_lock {
+            let [taken, cleared] = flags(version);
+            let word = |offset: &i64| (String::new(), [Constant::Named(offset.to_string())].into());
+            duties.locks.extend(taken.symmetric_difference(&cleared).map(word));
+        }
         let bounds = values.tests.values().flatten().filter(|source| matches!(source, Source::Number(2..)));
         duties.steps.extend(bounds.map(|source| Constant::Plain(*source)));
         for store in &values.stores {
@@ -61,9 +67,7 @@ fn lock_words(version: Version<'_, '_>) -> Vec<(Constant, bool)> {
     let Version { program, function, .. } = version;
     let (graph, values) = (program.graph(function), program.values(function));
     let word = |store: &Store| {
-        let takes =
-            matches!(graph.code[store.site].mnemonic(), Mnemonic::Xchg | Mnemonic::Cmpxchg | Mnemonic::Bts)
-                && program.loops(function).iter().any(|sites| sites.contains(&store.site));
+        let takes = is_exchange(program, function, store);
         if let Some(place) = store.places().next() {
             let word = Constant::Plain(Source::Address(version.old_place(place)?));
             return (takes || store.value.contains(&Source::Number(0))).then_some((word, takes));
@@ -74,6 +78,31 @@ fn lock_words(version: Version<'_, '_>) -> Vec<(Constant, bool)> {
         is_flag.then(|| Some((member(version, store)?, takes)))?
     };
     values.stores.iter().filter_map(word).collect()
+}
+
+/// The offsets of the members that C or C++ code takes as spinlocks, and of those that it clears, whatever their pointers.
+fn flags(Version { program, function, .. }: Version<'_, '_>) -> [BTreeSet<i64>; 2] {
+    if names::is_rust(program.side.entity(function).name) {
+        return Default::default();
+    }
+    let (graph, values) = (program.graph(function), program.values(function));
+    let members = || values.stores.iter().filter(|store| store.places().next().is_none());
+    let takes =
+        |store: &&Store| is_exchange(program, function, store) && is_set_to_one(&graph.code[..=store.site]);
+    let clears = |store: &&Store| store.value.contains(&Source::Number(0)) && !takes(store);
+    // The compiler may have added the offset to the pointer before.
+    let offset = |store: &Store| {
+        let added =
+            |source: &Source| if let Source::Number(number) = source { Some(*number as i64) } else { None };
+        store.base.iter().filter_map(added).fold(store.offset, i64::wrapping_add)
+    };
+    [members().filter(takes).map(offset).collect(), members().filter(clears).map(offset).collect()]
+}
+
+fn is_exchange(program: &Program<'_, '_>, function: EntityId, store: &Store) -> bool {
+    let mnemonic = program.graph(function).code[store.site].mnemonic();
+    matches!(mnemonic, Mnemonic::Xchg | Mnemonic::Cmpxchg | Mnemonic::Bts)
+        && program.loops(function).iter().any(|sites| sites.contains(&store.site))
 }
 
 /// Whether the last instruction exchanges with a register that holds the constant 1.
@@ -115,12 +144,13 @@ pub(super) fn callers(
 ) -> Result<BTreeSet<EntityId>, Refusal> {
     let words = changes.iter().flat_map(|change| [change.old, change.new]).flat_map(lock_words);
     let spinlocks = words.filter_map(|(word, takes)| takes.then_some(word)).collect();
-    let duties: Vec<_> = changes
-        .iter()
-        .map(|change| {
-            (change.old.function, Duties::of(change.old, &spinlocks), Duties::of(change.new, &spinlocks))
-        })
-        .collect();
+    let has_member_lock = changes.iter().any(|change| {
+        let [was, is] = [change.old, change.new].map(flags).map(|[taken, cleared]| &taken - &cleared);
+        was != is
+    });
+    let of = |version| Duties::of(version, &spinlocks, has_member_lock);
+    let duties: Vec<_> =
+        changes.iter().map(|change| (change.old.function, of(change.old), of(change.new))).collect();
     let (index, mut found) = (program.index(), BTreeSet::new());
     for (first, first_was, first_is) in &duties {
         let (mut has_partner, mut has_caller) = (false, false);

@@ -109,7 +109,7 @@ impl<'d> Graph<'d> {
         graph
     }
 
-    fn at(&self, address: u64) -> Option<Site> {
+    pub(super) fn at(&self, address: u64) -> Option<Site> {
         self.code.binary_search_by_key(&address, Instruction::ip).ok()
     }
 
@@ -159,8 +159,14 @@ impl<'d> Graph<'d> {
     pub(super) fn reach(&self, start: Site, follows: &dyn Fn(Site, Site) -> bool) -> Vec<bool> {
         let (mut reached, mut open) = (vec![false; self.code.len()], vec![start]);
         while let Some(site) = open.pop() {
-            if !std::mem::replace(&mut reached[site], true) {
-                open.extend(self.next[site].iter().filter(|next| follows(site, **next)));
+            let mut site = site;
+            // Most instructions have one successor, which needs no place in the list.
+            while !reached[site] {
+                reached[site] = true;
+                match self.next[site][..] {
+                    [next] if follows(site, next) => site = next,
+                    ref all => open.extend(all.iter().filter(|next| follows(site, **next))),
+                }
             }
         }
         reached

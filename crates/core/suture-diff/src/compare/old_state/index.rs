@@ -1,8 +1,8 @@
 //! Which function or object refers to which, in one build.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
+use iced_x86::{Code, Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
 use suture_elf::relocations::kind;
 use suture_elf::{BuildKind, Slot};
 
@@ -17,6 +17,14 @@ pub(super) enum Target<'d> {
     Imported(&'d str),
 }
 
+/// A call through a pointer in an object or in its table of methods.
+pub(super) struct MemberCall {
+    pub(super) caller: EntityId,
+    pub(super) address: u64,
+    /// `None` if the caller has got the pointer as an argument, because the optimiser has moved the load out of it.
+    pub(super) offset: Option<u64>,
+}
+
 /// The references of a build. A fragment counts as its function.
 pub(super) struct Index<'d> {
     /// Function and target, ascending.
@@ -25,38 +33,76 @@ pub(super) struct Index<'d> {
     backward: Vec<(EntityId, EntityId)>,
     /// Imported names, each with a function that uses it.
     pub(super) imports: Vec<(&'d str, EntityId)>,
-    /// The functions that switch to another stack with their own instructions.
+    /// Variable and function, ascending, if the function does more with the variable than read it.
+    writers: Vec<(EntityId, EntityId)>,
+    /// The functions that may switch to another stack with their own instructions.
     pub(super) stack_switchers: Vec<EntityId>,
+    pub(super) member_calls: Vec<MemberCall>,
     /// The addresses of the pointers to each function in data.
     pointers: HashMap<EntityId, Vec<u64>>,
 }
 
 impl<'d> Index<'d> {
     pub(super) fn new(side: &Side<'_, 'd>) -> Self {
-        let (mut forward, mut imports, mut known) = (Vec::new(), Vec::new(), HashMap::new());
+        let (mut forward, mut imports, mut known) = (Vec::new(), Vec::new(), BTreeMap::new());
         let (mut instruction, mut stack_switchers) = (Instruction::default(), Vec::new());
+        let (mut writers, mut member_calls) = (Vec::new(), Vec::new());
         for (id, entity) in (0..).zip(&side.entities).filter(|(_, entity)| entity.kind != EntityKind::Object)
         {
             let (bytes, function) = (side.bytes(id).unwrap_or_default(), side.whole(id));
             let mut decoder = Decoder::with_ip(64, bytes, entity.address, DecoderOptions::NONE);
-            let mut has_saved_stack = false;
+            // The offset from which each register was last loaded, and whether that was from a fixed address.
+            let (mut loaded, mut is_fixed) = ([None; 16], [false; 16]);
             while decoder.can_decode() {
                 decoder.decode_out(&mut instruction);
-                if has_saved_stack && loads_other_stack(&instruction) {
-                    stack_switchers.push(function);
-                }
-                has_saved_stack =
-                    instruction.op1_register() == Register::RSP && instruction.mnemonic() == Mnemonic::Mov;
-                for address in [operand_address(side, &instruction), immediate_address(side, &instruction)] {
-                    let Some(address) = address else { continue };
-                    if address.wrapping_sub(entity.address) < entity.size {
-                        continue;
+                let register = instruction.op0_register();
+                match instruction.code() {
+                    Code::Mov_r64_rm64 | Code::Mov_rm64_r64 if register == Register::RSP => {
+                        stack_switchers.extend(may_load_other_stack(&instruction).then_some(function));
                     }
-                    match *known.entry(address).or_insert_with(|| target(side, address)) {
-                        Some(Target::Local(to)) if to != function => forward.push((function, to)),
-                        Some(Target::Imported(name)) => imports.push((name, function)),
+                    Code::Mov_r64_rm64 => {
+                        loaded[register.number()] = member_offset(&instruction);
+                        is_fixed[register.number()] = instruction.is_ip_rel_memory_operand();
+                    }
+                    Code::Call_rm64 | Code::Jmp_rm64 => {
+                        let offset = if register.is_gpr() {
+                            loaded[register.number()]
+                        } else {
+                            member_offset(&instruction)
+                        };
+                        let may_be_argument =
+                            side.has_rust && register.is_gpr() && !is_fixed[register.number()];
+                        if offset.is_some() || may_be_argument && instruction.mnemonic() == Mnemonic::Call {
+                            member_calls.push(MemberCall {
+                                caller: function,
+                                address: instruction.ip(),
+                                offset,
+                            });
+                        }
+                    }
+                    _ => {}
+                }
+                let mut add = |address: u64, only_reads: bool| {
+                    if address.wrapping_sub(entity.address) < entity.size {
+                        return;
+                    }
+                    let resolve = || (target(side, address), referent::is_slot(side, address));
+                    match *known.entry(address).or_insert_with(resolve) {
+                        (Some(Target::Local(to)), is_slot) if to != function => {
+                            forward.push((function, to));
+                            if side.entity(to).writable && (is_slot || !only_reads) {
+                                writers.push((to, function));
+                            }
+                        }
+                        (Some(Target::Imported(name)), _) => imports.push((name, function)),
                         _ => {}
                     }
+                };
+                if let Some(address) = operand_address(side, &instruction) {
+                    add(address, reads_memory(&instruction));
+                }
+                if let Some(address) = immediate_address(side, &instruction) {
+                    add(address, false);
                 }
             }
         }
@@ -64,7 +110,18 @@ impl<'d> Index<'d> {
         forward.dedup();
         let mut backward: Vec<_> = forward.iter().map(|(from, to)| (*to, *from)).collect();
         backward.sort_unstable();
-        Self { forward, backward, imports, stack_switchers, pointers: pointers(side) }
+        writers.sort_unstable();
+        writers.dedup();
+        Self { forward, backward, imports, writers, stack_switchers, member_calls, pointers: pointers(side) }
+    }
+
+    /// The functions that write a variable or take its address.
+    pub(super) fn writers(&self, variable: EntityId) -> impl Iterator<Item = EntityId> + '_ {
+        neighbours(&self.writers, variable)
+    }
+
+    pub(super) fn refers(&self, function: EntityId, to: EntityId) -> bool {
+        self.forward.binary_search(&(function, to)).is_ok()
     }
 
     /// The functions that refer to a function or an object.
@@ -105,12 +162,27 @@ impl<'d> Index<'d> {
     }
 }
 
-/// Whether it loads the stack pointer from outside the frame. Compilers restore it only from the frame, after an `alloca`.
-fn loads_other_stack(instruction: &Instruction) -> bool {
-    const FRAME_BASES: [Register; 3] = [Register::RSP, Register::RBP, Register::RBX];
-    (instruction.mnemonic(), instruction.op0_register(), instruction.op1_kind())
-        == (Mnemonic::Mov, Register::RSP, OpKind::Memory)
-        && !FRAME_BASES.contains(&instruction.memory_base())
+/// Whether a move into the stack pointer does more than leave the frame.
+fn may_load_other_stack(instruction: &Instruction) -> bool {
+    instruction.op1_register() != Register::RBP
+        && ![Register::RSP, Register::RBP].contains(&instruction.memory_base())
+}
+
+/// The offset of a memory operand that is a member of some object.
+pub(super) fn member_offset(instruction: &Instruction) -> Option<u64> {
+    let is_member = !matches!(instruction.memory_base(), Register::None | Register::RSP | Register::RIP)
+        && instruction.memory_index() == Register::None;
+    is_member.then(|| instruction.memory_displacement64())
+}
+
+/// Whether an instruction with a memory operand only reads it.
+pub(super) fn reads_memory(instruction: &Instruction) -> bool {
+    use Mnemonic::{Call, Cmp, Div, Idiv, Imul, Jmp, Lea, Mul, Nop, Push, Test};
+    match instruction.mnemonic() {
+        Lea | Nop => false,
+        Cmp | Test | Div | Idiv | Mul | Imul | Call | Jmp | Push => true,
+        _ => instruction.op0_kind() != OpKind::Memory,
+    }
 }
 
 fn neighbours(edges: &[(EntityId, EntityId)], id: EntityId) -> impl Iterator<Item = EntityId> + '_ {

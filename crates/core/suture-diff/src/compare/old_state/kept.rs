@@ -14,6 +14,8 @@ const CALLERS_MAX: u32 = 5;
 const CALLEES_MAX: u32 = 2;
 /// How many functions may pass a setting on beyond that.
 const PROVIDERS_MAX: usize = 64;
+/// A function of at most so many bytes does little but call another.
+const WRAPPER_LEN_MAX: u64 = 64;
 /// How far a slot may be from a changed member and still be copied with it, in bytes.
 const COPY_LEN: i64 = 16;
 
@@ -86,11 +88,13 @@ impl<'a, 'd> Search<'a, 'd> {
         let direct = program.index().users(function).flat_map(|caller| {
             program.graph(caller).calls_of(function).into_iter().map(move |site| (caller, site))
         });
-        let indirect = (product != Product::Answer).then(|| callbacks::calls(program, function));
-        // A function that only hands out a setting adds no distance.
-        let is_provider = product == Product::Setting
+        let indirect = (product != Product::Answer).then(|| callbacks::calls(self.phases, function));
+        // A function adds no distance if it only hands out a setting, wraps another, or is a step of the startup.
+        let is_provider = product != Product::Answer
             && self.seen.len() < PROVIDERS_MAX
-            && !program.has_parameters(function);
+            && (product == Product::Setting && !program.has_parameters(function)
+                || program.side.entity(function).size <= WRAPPER_LEN_MAX
+                || self.phases.of(function, Paths::All).is_some());
         let depth = depth + u32::from(!is_provider);
         let found = direct.chain(indirect.into_iter().flatten()).find_map(|(caller, site)| match exit {
             Exit::Result => {
@@ -269,11 +273,21 @@ pub(super) fn stored_by_call(
     depth: u32,
 ) -> Vec<Source> {
     let outer = program.values(function);
-    let (Some(callee), Some(call)) =
-        (program.local_callee(function, site).filter(|_| depth < CALLEES_MAX), outer.calls.get(&site))
-    else {
-        return Vec::new();
+    let Some(call) = outer.calls.get(&site).filter(|_| depth < CALLEES_MAX) else { return Vec::new() };
+    let in_caller = |source: Source| match source {
+        Source::Argument(other) | Source::InArgument(other) if other != number => {
+            call.arguments[other].clone()
+        }
+        Source::Address(_) | Source::Content(_) => vec![source],
+        _ => Vec::new(),
     };
+    let callees = program.callees(function, site).into_iter();
+    let pointers = callees.flat_map(|callee| stored_by(program, callee, number, depth));
+    pointers.flat_map(in_caller).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// The pointers behind which a function stores one of its arguments.
+fn stored_by(program: &Program<'_, '_>, callee: EntityId, number: usize, depth: u32) -> Vec<Source> {
     let values = program.values(callee);
     let bases = |stored: Source| {
         values
@@ -294,12 +308,5 @@ pub(super) fn stored_by_call(
             pointers.extend(stored_by_call(program, callee, *inner, position, depth + 1));
         }
     }
-    let in_caller = |source: Source| match source {
-        Source::Argument(other) | Source::InArgument(other) if other != number => {
-            call.arguments[other].clone()
-        }
-        Source::Address(_) | Source::Content(_) => vec![source],
-        _ => Vec::new(),
-    };
-    pointers.into_iter().flat_map(in_caller).collect::<BTreeSet<_>>().into_iter().collect()
+    pointers
 }

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::{ConditionCode, Instruction, Mnemonic, OpKind, Register};
+use iced_x86::{ConditionCode, Instruction, Mnemonic, Register};
 
 use super::graph::Site;
-use super::index::{Target, immediate_address, operand_address, target};
 use super::program::Program;
 use super::values::{Place, Source, Store, THREAD};
 use crate::names;
@@ -21,8 +20,14 @@ pub(super) struct Region {
 const USERS_MAX: usize = 8;
 
 pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Region> {
-    let graph = program.graph(function);
-    if !graph.code.iter().any(|instruction| names_variable(program, instruction)) {
+    let (graph, index) = (program.graph(function), program.index());
+    let may_be_guard = |id: EntityId| {
+        id == THREAD
+            || program.is_variable(id)
+                && (names::is_guard(program.side.entity(id).name)
+                    || index.writers(id).any(|writer| writer == function || index.refers(function, writer)))
+    };
+    if !index.used_by(function).any(may_be_guard) && !graph.code.iter().any(is_thread_local) {
         return Vec::new();
     }
     let (values, mut found) = (program.values(function), Vec::new());
@@ -31,7 +36,7 @@ pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Regi
         let (Some((guard, number)), [jumps, falls]) = (compared(tested), &graph.next[*branch][..]) else {
             continue;
         };
-        if !program.is_variable(guard.0) {
+        if !may_be_guard(guard.0) {
             continue;
         }
         let is_static = guard.0 != THREAD && names::is_guard(program.side.entity(guard.0).name);
@@ -50,7 +55,12 @@ pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Regi
             _ => continue,
         };
         let edge = (*branch, if is_jump_when_unset { *jumps } else { *falls });
-        let otherwise = graph.reach(graph.entry, &|from, to| (from, to) != edge);
+        let is_set_here = values.stores.iter().any(|store| store.places().any(|place| place == guard));
+        let calls_writer = || index.writers(guard.0).any(|writer| index.refers(function, writer));
+        if !is_static && !is_set_here && !calls_writer() {
+            continue;
+        }
+        let otherwise = graph.reach(graph.entry, &|from, to| from != edge.0 || to != edge.1);
         let sites: BTreeSet<_> =
             (0..graph.code.len()).filter(|site| reachable[*site] && !otherwise[*site]).collect();
         let writes = |store: &Store| store.places().any(|place| place == guard);
@@ -64,11 +74,7 @@ pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Regi
         };
         let callee_sets = |site: &Site| {
             program.local_callee(function, *site).is_some_and(|callee| {
-                program
-                    .side
-                    .code_fields(callee)
-                    .iter()
-                    .any(|field| target(program.side, field.address) == Some(Target::Local(guard.0)))
+                index.writers(guard.0).any(|writer| writer == callee)
                     && program.values(callee).stores.iter().any(sets)
             })
         };
@@ -115,12 +121,6 @@ fn initial_byte(program: &Program<'_, '_>, (id, offset): Place) -> u8 {
     bytes.and_then(|bytes| bytes.get(offset as usize)).copied().unwrap_or(0)
 }
 
-fn names_variable(program: &Program<'_, '_>, instruction: &Instruction) -> bool {
-    let side = program.side;
-    let address = operand_address(side, instruction).or_else(|| immediate_address(side, instruction));
-    let named = address
-        .filter(|_| instruction.op0_kind() != OpKind::NearBranch64)
-        .and_then(|address| target(side, address));
-    matches!(named, Some(Target::Local(id)) if program.is_variable(id))
-        || instruction.segment_prefix() == Register::FS && instruction.memory_displacement64() as i64 <= 0
+fn is_thread_local(instruction: &Instruction) -> bool {
+    instruction.segment_prefix() == Register::FS && instruction.memory_displacement64() as i64 <= 0
 }

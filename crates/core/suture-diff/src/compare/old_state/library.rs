@@ -73,6 +73,20 @@ pub(super) fn inserts(name: &str) -> bool {
     has_any(&["6insert", "_M_insert", "_M_realloc_insert", "emplace", "push_back", "4push"], name)
 }
 
+/// How many of its first arguments are settings, if it changes a setting of the process, a socket or a TLS context.
+pub(super) fn configures(name: &str) -> Option<usize> {
+    const ARITIES: [(&str, usize); 3] = [
+        (
+            "umask chroot setuid setgid seteuid setegid setgroups setrlimit putenv unsetenv personality mlockall",
+            1,
+        ),
+        ("signal sysv_signal setenv setreuid setregid initgroups chmod fchmod listen prctl", 2),
+        ("setresuid setresgid setsockopt seccomp_rule_add SSL_CTX_ctrl", 3),
+    ];
+    let listed = ARITIES.iter().find(|(names, _)| is_listed(names, name)).map(|(_, arity)| *arity);
+    listed.or_else(|| (name.starts_with("SSL_CTX_set_") || name == "SSL_CTX_clear_options").then_some(2))
+}
+
 /// Whether it runs its second argument once for its first.
 pub(super) fn calls_once(name: &str) -> bool {
     is_listed("pthread_once call_once CRYPTO_THREAD_run_once uv_once", name)

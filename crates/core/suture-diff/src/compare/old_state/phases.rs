@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use suture_elf::Slot;
 
-use super::first_poll;
+use super::async_main;
 use super::graph::Site;
 use super::index::Target;
 use super::lazy::{self, Region};
@@ -45,22 +45,14 @@ pub(super) struct Phases<'a, 'd> {
     first: Vec<EntityId>,
     known: Memo<(EntityId, Paths), Option<Phase>>,
     regions: Memo<EntityId, Rc<[Region]>>,
-    first_polls: Memo<EntityId, Rc<BTreeSet<Site>>>,
+    awaited: Memo<EntityId, bool>,
     once: std::cell::OnceCell<BTreeSet<EntityId>>,
 }
 
 impl<'a, 'd> Phases<'a, 'd> {
     pub(super) fn new(program: &'a Program<'a, 'd>, is_live: &'a dyn Fn(EntityId) -> bool) -> Self {
         let (first, once) = (first_functions(program.side), std::cell::OnceCell::new());
-        Self {
-            program,
-            is_live,
-            first,
-            known: Memo::new(),
-            regions: Memo::new(),
-            first_polls: Memo::new(),
-            once,
-        }
+        Self { program, is_live, first, known: Memo::new(), regions: Memo::new(), awaited: Memo::new(), once }
     }
 
     /// The phase of a function, if it runs early.
@@ -252,8 +244,8 @@ impl<'a, 'd> Phases<'a, 'd> {
 
     fn of_site(&self, function: EntityId, site: Site, paths: Paths, depth: u32) -> Option<Phase> {
         let entered = self.of_function(function, paths, depth);
-        let entered = entered.or_else(|| self.is_in_first_poll(function, site).then_some(Phase::Main));
         let inherited = entered.and_then(|phase| self.within(function, site, phase));
+        let inherited = inherited.or_else(|| self.in_future(function, site, depth));
         if inherited.is_some() || paths == Paths::Any && depth > LAZY_DEPTH_MAX {
             return inherited;
         }
@@ -266,11 +258,43 @@ impl<'a, 'd> Phases<'a, 'd> {
         self.regions(function).iter().any(guards).then(|| self.within(function, site, Phase::FirstUse))?
     }
 
-    fn is_in_first_poll(&self, function: EntityId, site: Site) -> bool {
-        let (program, Some(&main)) = (self.program, self.first.get(1)) else { return false };
-        let find = || Rc::new(first_poll::sites(program, main, function));
-        program.side.entity(function).name.contains("4main")
-            && self.first_polls.get(function, find).contains(&site)
+    /// The phase of an instruction of `async fn main`, or of a future that it awaits.
+    fn in_future(&self, function: EntityId, site: Site, depth: u32) -> Option<Phase> {
+        let program = self.program;
+        let is_early = program.side.has_rust
+            && async_main::is_startup(program, function, site)
+            && self.polls_one_future(function, depth);
+        is_early.then(|| {
+            if program.waits(function, site, Wait::EventOrInput) { Phase::Main } else { Phase::Startup }
+        })
+    }
+
+    /// Whether all calls of a function are for one future, which early code has given to an executor.
+    ///
+    /// A spawned task is polled through a table.
+    fn polls_one_future(&self, function: EntityId, depth: u32) -> bool {
+        let (program, index) = (self.program, self.program.index());
+        let polls = |user: EntityId, site: Site| match async_main::is_outside_loops(program, user, site) {
+            Some(is_once) => is_once && self.polls_one_future(user, depth + 1),
+            None if async_main::is_executor(program, user) => self.polls_one_future(user, depth + 1),
+            None => self.of_site(user, site, Paths::All, depth + 1).is_some(),
+        };
+        let only_polls = |user: EntityId| {
+            let graph = program.graph(user);
+            !graph.taken.contains(&Target::Local(function))
+                && graph.calls_of(function).into_iter().all(|site| polls(user, site))
+        };
+        self.awaited.get(function, || {
+            self.awaited.set(function, false);
+            // Any other function may contain an executor, and a loop that gives it a future for each request.
+            let is_poll =
+                async_main::is_executor(program, function) || program.name(function).contains("{closure");
+            is_poll
+                && depth <= DEPTH_MAX
+                && index.pointers_to(function).is_empty()
+                && index.users(function).next().is_some()
+                && index.users(function).all(only_polls)
+        })
     }
 
     /// The phase of an instruction of a function that is entered in `phase`.

@@ -10,10 +10,10 @@ use suture_elf::debug::DebugInfo;
 
 use super::graph::{Graph, Site};
 use super::index::{Index, Target};
-use super::library;
-use super::values::{self, Place, Source, Store, THREAD, Values};
-use crate::names;
+use super::values::{Place, Source, Store, THREAD, Values};
+use super::{library, tracer};
 use crate::side::{EntityId, EntityKind, Side};
+use crate::{fields, names};
 
 /// Answers that are computed once.
 pub(super) struct Memo<K, V>(RefCell<BTreeMap<K, V>>);
@@ -48,6 +48,9 @@ pub(super) enum Wait {
 const WRAPPERS_MAX: u32 = 2;
 /// A longer function is no wrapper, in bytes.
 const WRAPPER_LEN_MAX: u64 = 512;
+
+/// How many functions that set a function pointer are read.
+const WRITERS_MAX: usize = 8;
 
 pub(super) struct Program<'a, 'd> {
     pub(super) side: &'a Side<'a, 'd>,
@@ -98,12 +101,12 @@ impl<'a, 'd> Program<'a, 'd> {
     /// The values of a function. A call that copies or inserts counts as a store.
     pub(super) fn values(&self, function: EntityId) -> Rc<Values> {
         self.values.get(function, || {
-            let mut found = values::trace(self.side, &self.graph(function));
+            let mut found = tracer::trace(self.side, &self.graph(function));
             for (site, call) in &found.calls {
                 let name = self.callee(function, *site);
                 if library::copies(name) || library::inserts(name) {
                     let (base, value) = (call.arguments[0].clone(), call.arguments[1..4].concat());
-                    found.stores.push(Store { site: *site, base, offset: 0, value });
+                    found.stores.push(Store { site: *site, base, offset: 0, index: Vec::new(), value });
                 }
             }
             Rc::new(found)
@@ -133,6 +136,30 @@ impl<'a, 'd> Program<'a, 'd> {
         } else {
             None
         }
+    }
+
+    /// The functions that a call may reach: its target, or those whose addresses are in the variable that it reads.
+    pub(super) fn callees(&self, function: EntityId, site: Site) -> Vec<EntityId> {
+        if self.graph(function).calls.get(&site) != Some(&None) {
+            return Vec::from_iter(self.local_callee(function, site));
+        }
+        let (values, mut found) = (self.values(function), Vec::new());
+        for source in values.calls.get(&site).into_iter().flat_map(|call| &call.pointer) {
+            let Source::Content(place @ (id, offset)) = *source else { continue };
+            let Some(holder) = self.side.entities.get(id as usize) else { continue };
+            let initial = fields::pointer(self.side.build, holder.address.wrapping_add_signed(offset));
+            found.extend(initial.and_then(|address| self.side.at(address)));
+            for writer in self.index().writers(id).take(WRITERS_MAX) {
+                let values = self.values(writer);
+                let stores = values.stores.iter().filter(|store| store.places().any(|to| to == place));
+                found.extend(stores.flat_map(|store| &store.value).filter_map(|source| match source {
+                    Source::Address((id, 0)) if *id != THREAD => Some(*id),
+                    _ => None,
+                }));
+            }
+        }
+        found.retain(|id| self.side.entity(*id).kind == EntityKind::Function);
+        found
     }
 
     pub(super) fn is_variable(&self, id: EntityId) -> bool {
@@ -201,12 +228,20 @@ impl<'a, 'd> Program<'a, 'd> {
     fn allocates_within(&self, function: EntityId, site: Site, depth: u32) -> bool {
         let wraps = |callee: EntityId| {
             let is_new = |source: &Source| matches!(source, Source::Result(inner) if self.allocates_within(callee, *inner, depth - 1));
-            depth > 0
-                && self.side.entity(callee).size <= WRAPPER_LEN_MAX
-                && self.values(callee).returned.iter().any(is_new)
+            self.may_allocate(callee, depth) && self.values(callee).returned.iter().any(is_new)
         };
         library::allocates(self.callee(function, site))
             || self.local_callee(function, site).is_some_and(wraps)
+    }
+
+    /// Whether a short function calls an allocator, which costs less to find out than its values.
+    fn may_allocate(&self, function: EntityId, depth: u32) -> bool {
+        depth > 0
+            && self.side.entity(function).size <= WRAPPER_LEN_MAX
+            && self.graph(function).calls.keys().any(|site| {
+                library::allocates(self.callee(function, *site))
+                    || self.local_callee(function, *site).is_some_and(|id| self.may_allocate(id, depth - 1))
+            })
     }
 
     /// Whether the instruction at `site` is a call that may block.

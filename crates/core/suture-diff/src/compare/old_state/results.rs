@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::callbacks;
+use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search, stored_by_call};
 use super::lazy::{self, Region};
 use super::library;
@@ -32,7 +33,7 @@ impl Change<'_, '_> {
         if library::only_manages_memory(&self.old.program.name(self.old.function)) {
             return None;
         }
-        if let Some(stale) = self.early().or_else(|| self.lazy()) {
+        if let Some(stale) = self.early().or_else(|| self.lazy()).or_else(|| self.applied()) {
             return Some(stale);
         }
         let (before, after) = (self.old.outputs(&|_| true), self.new.outputs(&|_| true));
@@ -129,6 +130,25 @@ impl Change<'_, '_> {
         })
     }
 
+    /// A setting that early code has passed to the kernel or to a library.
+    fn applied(&self) -> Option<Stale> {
+        let settings = |version: Version<'_, '_>| -> BTreeSet<_> {
+            let Version { program, function, .. } = version;
+            let setting = |site: &Site| {
+                let arity = library::configures(program.callee(function, *site))?;
+                let values = program.values(function);
+                Some((version.callee(*site), version.passed(&values.calls.get(site)?.arguments[..arity])))
+            };
+            program.graph(function).calls.keys().filter_map(setting).collect()
+        };
+        let (before, after) = (settings(self.old), settings(self.new));
+        let (callee, _) = before.symmetric_difference(&after).next()?;
+        self.phases.of(self.old.function, Paths::Any).map(|_| Stale {
+            why: format!("has run at startup with other calls of {callee}"),
+            variables: BTreeSet::new(),
+        })
+    }
+
     /// A variable that gets one constant from the old code and another from the new, for later calls to read.
     fn setting(&self, before: &Outputs, after: &Outputs) -> Option<Holder> {
         let Version { program, function, .. } = self.old;
@@ -193,11 +213,20 @@ impl Change<'_, '_> {
             before.calls.values().flat_map(|call| self.old.passed(&call.arguments)).collect();
         let (id, _) = program.values(function).calls.iter().find_map(|(site, call)| {
             let is_new = |at: &usize| !self.new.passed(&call.arguments[*at..=*at]).is_subset(&known);
-            let mut numbers =
-                (0..call.arguments.len()).filter(is_new).filter(|_| !program.graph(function).can_skip(*site));
+            let (graph, callee) = (program.graph(function), program.local_callee(function, *site));
+            // The report of a failed check follows no other report, but each entry of a list follows another.
+            let extends = |callee| {
+                graph.calls_of(callee).iter().any(|other| other != site && graph.after(*other)[*site])
+            };
+            let (is_certain, mut numbers) =
+                (|| !graph.can_skip(*site), (0..call.arguments.len()).filter(is_new));
             numbers.find_map(|number| {
-                self.new
-                    .old_place(program.variable_behind(&stored_by_call(program, function, *site, number, 1))?)
+                if !is_certain() && !callee.is_some_and(extends) {
+                    return None;
+                }
+                let place = program.variable_behind(&stored_by_call(program, function, *site, number, 1))?;
+                let has_reader = || program.index().users(place.0).any(|user| Some(user) != callee);
+                self.new.old_place(place).filter(|_| is_certain() || has_reader())
             })
         })?;
         self.phases.of(self.old.function, Paths::Any).map(|_| Holder::Variable(id))

@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::ConditionCode;
+use iced_x86::{ConditionCode, Instruction};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::graph::Site;
+use super::index::{Target, operand_address, reads_memory};
+use super::kept::stored_by_call;
 use super::lazy::compared;
 use super::outputs::Version;
 use super::phases::{Paths, Phases};
@@ -52,7 +54,13 @@ pub(super) fn unset(phases: &Phases<'_, '_>, pairs: &Pairs, variable: EntityId) 
         let has_other_reader = || {
             let (above, below) =
                 (program.index().above(vec![*writer], &|_| true), program.index().below(vec![*writer]));
-            later.iter().any(|user| !above.contains(user) && !below.contains(user))
+            later.iter().any(|user| {
+                if above.contains(user) {
+                    user != writer && reads_without(program, *user, variable, &above)
+                } else {
+                    !below.contains(user)
+                }
+            })
         };
         writes(program, *writer, variable).into_iter().any(|(site, is_store)| {
             let stored = || {
@@ -82,6 +90,28 @@ pub(super) fn unset(phases: &Phases<'_, '_>, pairs: &Pairs, variable: EntityId) 
     Some(data::refusal(RefusalCode::InitChanged, entity, &message, &help))
 }
 
+/// Whether a function may use a variable before it has called any of the `setters`, and never tests it for zero.
+fn reads_without(
+    program: &Program<'_, '_>,
+    function: EntityId,
+    variable: EntityId,
+    setters: &BTreeSet<EntityId>,
+) -> bool {
+    let (graph, side) = (program.graph(function), program.side);
+    let may_set = |site: Site| match graph.calls.get(&site) {
+        Some(Some(Target::Local(callee))) => setters.contains(callee),
+        callee => callee == Some(&None),
+    };
+    let reads = |(one, is_reached): (&Instruction, bool)| {
+        is_reached
+            && reads_memory(one)
+            && operand_address(side, one).and_then(|at| side.at(at)) == Some(variable)
+    };
+    let is_test = |tested: &Vec<Source>| matches!(compared(tested), Some(((id, _), 0)) if id == variable);
+    graph.code.iter().zip(graph.reach(graph.entry, &|from, _| !may_set(from))).any(reads)
+        && !program.values(function).tests.values().any(is_test)
+}
+
 /// Refuses a new variable that takes the place of a live one, as when a fix moves variables into a structure.
 pub(super) fn replacing(
     old: &Program<'_, '_>,
@@ -107,6 +137,26 @@ pub(super) fn replacing(
         entity.name
     );
     Some(data::refusal(RefusalCode::UnresolvedReference, entity, &message, &help))
+}
+
+/// Refuses a table whose elements move, if a callee may keep a pointer to one of them.
+pub(super) fn moved(program: &Program<'_, '_>, table: EntityId) -> Option<Refusal> {
+    let is_element = |value: &[Source]| {
+        value.iter().any(|source| matches!(source, Source::Address((id, _)) if *id == table))
+    };
+    let user = program.index().users(table).find(|user| {
+        program.values(*user).calls.iter().any(|(site, call)| {
+            let mut numbers = (0..call.arguments.len()).filter(|number| is_element(&call.arguments[*number]));
+            numbers.any(|number| {
+                let pointers = stored_by_call(program, *user, *site, number, 0);
+                pointers.iter().any(|pointer| !matches!(pointer, Source::Frame(_)))
+            })
+        })
+    })?;
+    let message =
+        format!("its elements have moved, and a callee of {} keeps pointers to them", program.name(user));
+    let help = "leave the elements where they are, or restart with the new build";
+    Some(data::refusal(RefusalCode::InitialiserChanged, program.side.entity(table), &message, help))
 }
 
 /// The numbers that functions store in each variable, and those that they test it for.

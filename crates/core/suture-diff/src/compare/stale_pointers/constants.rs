@@ -37,7 +37,7 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, objects: &Objects) -> Vec<Refusal
 }
 
 /// Whether an array element has moved to another index.
-fn is_reordered(same: &Same<'_, '_, '_>, (old, new): (EntityId, EntityId)) -> bool {
+pub(in crate::compare) fn is_reordered(same: &Same<'_, '_, '_>, (old, new): (EntityId, EntityId)) -> bool {
     let (before, after) = (same.old.entity(old), same.new.entity(new));
     let Some(count) = same.debug.old.map(|debug| elements(debug, before.address)) else { return false };
     // Assume the worst if the debug information is unreadable.

@@ -1,0 +1,192 @@
+//! Refuses new code that would misread a member of a live object: one that only the new constructor sets, or one with
+//! renumbered values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use iced_x86::{ConditionCode, Instruction, Mnemonic, OpKind, Register};
+use suture_delta::refusal::{Refusal, RefusalCode};
+
+use super::index::{operand_address, reads_memory};
+use super::outputs::Version;
+use super::results::Change;
+use super::values::Source;
+use crate::side::EntityId;
+use crate::{data, names};
+
+/// How many instructions may lie between the load of a member and its test.
+const TEST_DISTANCE: usize = 4;
+const POINTER_LEN: usize = 8;
+
+/// A byte of a variable, or of any object. Machine code doesn't show the type of an object.
+type Location = (Option<EntityId>, u64);
+
+/// An instruction that reads a location.
+struct Read {
+    location: Location,
+    len: usize,
+    /// The number that it is compared with, and whether that test is one for equality or for bits.
+    test: Option<(u32, bool)>,
+    is_tested_for_zero: bool,
+}
+
+/// `maker` is a function whose old results are still in use. With `is_compatible`, the author vouches for numbers.
+pub(super) fn unset(
+    maker: &Change<'_, '_>,
+    changes: &[Change<'_, '_>],
+    is_compatible: bool,
+) -> Option<Refusal> {
+    let before = written(maker.old, false);
+    let (added, pointers) = (&written(maker.new, false) - &before, &written(maker.new, true) - &before);
+    if added.is_empty() {
+        return None;
+    }
+    let relies = |change: &&Change<'_, '_>| {
+        let both = [change.old, change.new].map(reads);
+        both[1].iter().filter(|read| added.contains(&read.location)).any(|wanted| {
+            let [(loads, tests), (new_loads, new_tests)] = both.each_ref().map(|all| {
+                let here = || all.iter().filter(|read| read.location == wanted.location);
+                (here().count(), here().filter(|read| read.is_tested_for_zero).count())
+            });
+            if wanted.len == POINTER_LEN && pointers.contains(&wanted.location) {
+                new_tests < tests || new_loads > loads && new_tests == tests
+            } else {
+                !is_compatible && loads == 0 && new_tests == 0
+            }
+        })
+    };
+    let user = changes.iter().filter(|change| change.old.function != maker.old.function).find(relies)?;
+    let program = maker.old.program;
+    let message = format!(
+        "it now sets a value that is unset in the process, and the new {} uses that without a test",
+        program.name(user.old.function)
+    );
+    let help = "test the value for zero, or set it in a suture_pre_apply hook, or restart with the new build";
+    Some(data::refusal(RefusalCode::InitChanged, program.side.entity(maker.old.function), &message, help))
+}
+
+/// Refuses a member in which new code stores other numbers, and for whose old numbers it has other tests.
+///
+/// Debug information doesn't show macros. It does show all that Rust stores in this way.
+pub(super) fn renumbered(changes: &[Change<'_, '_>]) -> Option<Refusal> {
+    let of_c =
+        || changes.iter().filter(|own| !names::is_rust(own.old.program.side.entity(own.old.function).name));
+    let (writer, reader) = of_c().find_map(|writer| {
+        let lost = replaced(&stored(writer.old), &stored(writer.new));
+        let misreads = |reader: &&Change<'_, '_>| {
+            let (before, after) = (tested(reader.old), tested(reader.new));
+            !lost.is_disjoint(&(&replaced(&before, &after) | &replaced(&after, &before)))
+        };
+        Some((writer, of_c().filter(|_| !lost.is_empty()).find(misreads)?))
+    })?;
+    let program = writer.old.program;
+    let message = format!(
+        "it stores other numbers in a member, and the new {} would misread those of live objects",
+        program.name(reader.old.function)
+    );
+    let help = "keep the old numbers, or convert live objects in a suture_pre_apply hook, or restart with the new build";
+    Some(data::refusal(
+        RefusalCode::TypeLayoutChanged,
+        program.side.entity(writer.old.function),
+        &message,
+        help,
+    ))
+}
+
+/// Numbers, by the offset of a member.
+type Numbers = BTreeMap<u64, BTreeSet<u32>>;
+
+/// The numbers of `before` that have given way to others, each with its offset.
+fn replaced(before: &Numbers, after: &Numbers) -> BTreeSet<(u64, u32)> {
+    let pairs = before.iter().filter_map(|(offset, was)| Some((*offset, was, after.get(offset)?)));
+    let changed = pairs.filter(|(_, was, is)| !is.is_subset(was));
+    changed.flat_map(|(offset, was, is)| was.difference(is).map(move |number| (offset, *number))).collect()
+}
+
+fn stored(version: Version<'_, '_>) -> Numbers {
+    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
+    let mut found = Numbers::new();
+    for store in &values.stores {
+        let instruction = &graph.code[store.site];
+        let Some((None, offset)) = location(version, instruction) else { continue };
+        // The first byte behind a pointer is mostly text.
+        if offset > 0 || instruction.memory_size().size() > 1 {
+            let number = |source: &Source| {
+                if let Source::Number(number) = source { Some(*number as u32) } else { None }
+            };
+            let is_constant = store.value.iter().all(|source| number(source).is_some());
+            let counts = is_constant || instruction.mnemonic() == Mnemonic::Or;
+            found.entry(offset).or_default().extend(store.value.iter().filter_map(number).filter(|_| counts));
+        }
+    }
+    found
+}
+
+fn tested(version: Version<'_, '_>) -> Numbers {
+    let mut found = Numbers::new();
+    for read in reads(version) {
+        if let ((None, offset), Some((number, true))) = (read.location, read.test) {
+            found.entry(offset).or_default().insert(number);
+        }
+    }
+    found
+}
+
+/// The bytes that get a value other than zero. With `only_pointers`, that is an address or the result of a call.
+fn written(version: Version<'_, '_>, only_pointers: bool) -> BTreeSet<Location> {
+    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
+    let counts = |source: &Source| match source {
+        Source::Address(_) | Source::Result(_) | Source::Literal(_) => true,
+        _ => !only_pointers && *source != Source::Number(0),
+    };
+    let stores = values.stores.iter().filter(|store| store.value.iter().any(counts));
+    let bytes = |instruction: &Instruction| {
+        let (owner, offset) = location(version, instruction)?;
+        Some((0..instruction.memory_size().size() as u64).map(move |byte| (owner, offset.wrapping_add(byte))))
+    };
+    stores.filter_map(|store| bytes(&graph.code[store.site])).flatten().collect()
+}
+
+fn reads(version: Version<'_, '_>) -> Vec<Read> {
+    let graph = version.program.graph(version.function);
+    let read = |(site, access): (usize, &Instruction)| {
+        let location = location(version, access).filter(|_| reads_memory(access))?;
+        let is_test =
+            |one: &Instruction| matches!(one.mnemonic(), Mnemonic::Test | Mnemonic::Cmp | Mnemonic::And);
+        let register = access.op0_register().full_register();
+        let tests_it = |at: &usize| {
+            let one = &graph.code[*at];
+            is_test(one)
+                && (*at == site
+                    || register != Register::None && one.op0_register().full_register() == register)
+        };
+        let at = (site..graph.code.len()).take(TEST_DISTANCE).find(tests_it);
+        let test = at.and_then(|at| {
+            let (one, user) =
+                (&graph.code[at], graph.code[at + 1..].iter().find(|one| one.rflags_read() != 0));
+            let is_exact = one.mnemonic() == Mnemonic::And
+                || user.is_some_and(|user| {
+                    matches!(user.condition_code(), ConditionCode::e | ConditionCode::ne)
+                });
+            Some((one.try_immediate(1).ok()? as u32, is_exact))
+        });
+        let is_tested_for_zero =
+            at.is_some_and(|at| graph.code[at].mnemonic() != Mnemonic::Cmp) || matches!(test, Some((0, _)));
+        Some(Read { location, len: access.memory_size().size(), test, is_tested_for_zero })
+    };
+    graph.code.iter().enumerate().filter_map(read).collect()
+}
+
+fn location(version: Version<'_, '_>, instruction: &Instruction) -> Option<Location> {
+    let side = version.program.side;
+    if instruction.op_kinds().all(|kind| kind != OpKind::Memory) || instruction.memory_base() == Register::RSP
+    {
+        return None;
+    }
+    let Some(address) = operand_address(side, instruction) else {
+        let is_member = instruction.memory_index() == Register::None;
+        return is_member.then(|| (None, instruction.memory_displacement64()));
+    };
+    let id = side.at(address)?;
+    let (id, offset) = version.old_place((id, (address - side.entity(id).address) as i64))?;
+    Some((Some(id), offset as u64))
+}
