@@ -24,7 +24,7 @@ fn lists_the_stale(pair: &Pair, count: usize) {
 #[test]
 fn results_that_stay_in_use_are_found_with_gcc_and_clang() {
     for compiler in ["gcc -O2", "gcc -O0", "clang -O2"] {
-        lists_the_stale(&Pair::build("c/old_state.c", compiler), 24);
+        lists_the_stale(&Pair::build("c/old_state.c", compiler), 25);
     }
     lists_the_stale(&Pair::build("c/old_state.c", "gcc -O2 -shared -fPIC -DLIBRARY"), 3);
 }

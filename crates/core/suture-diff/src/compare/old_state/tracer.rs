@@ -299,7 +299,11 @@ impl Tracer<'_, '_, '_> {
         if instruction.rflags_modified() != 0 {
             registers[FLAGS] = value;
         }
+        // An exchange gives each operand the value of the other alone. Atomic stores are such exchanges.
+        let exchanged = matches!(mnemonic, Mnemonic::Xchg | Mnemonic::Cmpxchg)
+            .then(|| [1, 0].map(|other| self.read(site, other, registers)));
         for (operand, _) in operands().filter(|(_, access)| writes(*access)) {
+            let value = exchanged.and_then(|values| values.get(operand as usize).copied()).unwrap_or(value);
             if instruction.op_kind(operand) == OpKind::Register {
                 if let Some(number) = number_of(instruction.op_register(operand)) {
                     registers[number] = value;
