@@ -3,9 +3,12 @@
 //! Only the functions near a change are decoded, each once.
 
 mod body;
+mod channels;
+mod dispatch;
 mod fields;
 mod lifetime;
 mod outputs;
+mod passing;
 mod startup;
 
 use std::cell::RefCell;
@@ -13,11 +16,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
 use crate::arch::Action;
-use crate::descriptor::{Descriptor, ITAB_METHODS};
 use crate::link_map::{Id, Kind};
 use crate::names;
 use crate::program::Program;
-pub(crate) use body::Body;
+pub(crate) use body::{Body, Link};
 pub(crate) use fields::Field;
 pub(crate) use lifetime::{Change, Keeper, Search};
 pub(crate) use outputs::{Input, Output, Sink};
@@ -29,6 +31,9 @@ pub(crate) struct Analysis<'p, 'd> {
     serving: RefCell<HashMap<Id, Rc<BTreeSet<usize>>>>,
     /// The methods that each function calls through interfaces.
     methods: HashMap<Id, Vec<&'d str>>,
+    runs: RefCell<HashMap<Id, startup::Runs>>,
+    goroutines: RefCell<HashMap<Id, bool>>,
+    dispatch: dispatch::Dispatch<'d>,
 }
 
 impl<'p, 'd> Analysis<'p, 'd> {
@@ -39,7 +44,20 @@ impl<'p, 'd> Analysis<'p, 'd> {
                 methods.entry(*caller).or_default().push(*name);
             }
         }
-        Self { program, bodies: RefCell::default(), serving: RefCell::default(), methods }
+        Self {
+            program,
+            bodies: RefCell::default(),
+            serving: RefCell::default(),
+            methods,
+            runs: RefCell::default(),
+            goroutines: RefCell::default(),
+            dispatch: dispatch::Dispatch::default(),
+        }
+    }
+
+    /// Analyses other code in place of a function's own.
+    pub(crate) fn substitute(&mut self, function: Id, body: Body<'d>) {
+        self.bodies.get_mut().insert(function, Rc::new(body));
     }
 
     pub(crate) fn name(&self, id: Id) -> &'d str {
@@ -98,65 +116,6 @@ impl<'p, 'd> Analysis<'p, 'd> {
             sites.extend(self.body(user).steps_with(id).map(|at| (user, at)));
         }
         sites
-    }
-
-    /// The calls of a function through the variables that hold its value.
-    pub(crate) fn value_calls(&self, function: Id) -> Vec<(Id, usize)> {
-        let mut variables: BTreeSet<_> = self.users(function).collect();
-        for (user, at) in self.sites(function) {
-            let body = self.body(user);
-            let taken = body.steps[at].writes.iter().filter(|_| body.steps[at].action != Action::Call);
-            variables.extend(
-                taken.flat_map(|place| body.uses(Some(at), *place)).filter_map(|(step, _)| body.target(step)),
-            );
-        }
-        let mut found = Vec::new();
-        for (user, at) in
-            variables.into_iter().filter(|id| self.is_variable(*id)).flat_map(|id| self.sites(id))
-        {
-            let body = &self.body(user);
-            let next = |step: usize| {
-                let loaded =
-                    body.steps[step].writes.iter().filter(move |_| body.steps[step].action == Action::Load);
-                loaded.flat_map(move |place| body.uses(Some(step), *place)).map(|(next, _)| next)
-            };
-            let is_indirect =
-                |step: &usize| body.steps[*step].action == Action::Call && body.target(*step).is_none();
-            found.extend(reach([at], 2, next).into_iter().filter(is_indirect).map(|call| (user, call)));
-        }
-        found
-    }
-
-    /// The calls of a method through the interfaces that its type is converted to.
-    ///
-    /// Most of the standard library's interfaces would lead everywhere, and are left out.
-    pub(crate) fn interface_calls(&self, method: Id) -> Vec<(Id, usize)> {
-        let (program, mut found) = (self.program, Vec::new());
-        let forms: Vec<Id> =
-            self.users(method).filter(|id| program.is_wrapper(*id)).chain([method]).collect();
-        for id in forms
-            .iter()
-            .flat_map(|form| self.users(*form))
-            .filter(|id| program.symbol(*id).kind == Kind::Itab)
-        {
-            let itab = Descriptor::of(program, id);
-            let name = itab.target(0).map_or("", |interface| self.name(interface));
-            let is_followed = !names::is_standard(names::of_type(name)) || name.ends_with("net.Listener");
-            let interface =
-                program.map.interfaces.iter().find(|interface| is_followed && interface.name == name);
-            for ((.., callers), offset) in interface
-                .into_iter()
-                .flat_map(|interface| &interface.methods)
-                .zip((ITAB_METHODS..).step_by(8))
-            {
-                for caller in
-                    callers.iter().filter(|_| itab.target(offset).is_some_and(|code| forms.contains(&code)))
-                {
-                    found.extend(self.body(*caller).calls_through(offset as u64).map(|at| (*caller, at)));
-                }
-            }
-        }
-        found
     }
 
     /// Whether a step that refers to a variable may change it, or the object that it points to.

@@ -11,12 +11,11 @@ use suture_delta::Delta;
 use suture_delta::go::BaseCode;
 use suture_delta::model::{Hooks, SymbolKind, Target};
 use suture_delta::refusal::{Refusal, RefusalCode};
-use suture_delta::report::AlreadyRun;
 use suture_diff::{DataAction, Earlier, Options};
 
-use crate::analysis::{Analysis, Root};
+use crate::analysis::Link;
 use crate::changes::escapes::Uses;
-use crate::changes::{Changes, InBase};
+use crate::changes::{Changes, InBase, Running};
 use crate::descriptor::Descriptor;
 use crate::link_map::{Id, Kind};
 use crate::program::{Program, refusal};
@@ -34,6 +33,7 @@ struct Stack<'s> {
     /// The symbols of the base patches by their names, oldest first. A closure has that of its function.
     named: HashMap<&'s str, Vec<Place>>,
     alike: HashMap<(u32, Place), bool>,
+    identities: HashMap<u32, Identity>,
 }
 
 /// Leaves the changes that the base patches lack. `full` has all.
@@ -50,9 +50,8 @@ pub(crate) fn subtract(
     if changes.refusals.is_empty() {
         stack.provide(changes, options);
     }
-    if changes.refusals.is_empty() {
-        stack.find_old_code(changes, options);
-    }
+    let outdated =
+        if changes.refusals.is_empty() { stack.find_old_code(changes, options) } else { Vec::new() };
     let mut running = HashMap::new();
     for (base, earlier) in stack.below.iter().enumerate() {
         running.extend(earlier.delta.meta.sites.iter().map(|site| (site.address, (base, site.code))));
@@ -72,6 +71,13 @@ pub(crate) fn subtract(
             .enumerate()
             .filter_map(|(base, own)| Some((base, listed(own.delta.meta.hooks)[kind]?)));
         hook.take_if(|id| earlier.clone().any(|place| stack.is_alike(*id, place)));
+    }
+    for id in changes.compare_with_base(&outdated, options) {
+        let name = new.symbol(id).name;
+        let copies = stack
+            .pieces()
+            .filter(|(_, piece)| piece.symbol.kind == SymbolKind::Function && piece.symbol.name == name);
+        changes.base.awaited.extend(copies.map(|(place, piece)| (stack.in_base(place), piece.symbol.size)));
     }
     changes.base.ids = stack.below.iter().map(|earlier| earlier.id.to_string()).collect();
     changes.base.running =
@@ -118,7 +124,8 @@ impl<'s> Stack<'s> {
             candidates.extend(namesakes.map(|place| (index, *place)));
         }
         let identity = |index| identities.get(&index).copied().unwrap_or(Identity::Content);
-        Self { full, placed, below, alike: alike::find(full, below, candidates, identity), named }
+        let alike = alike::find(full, below, candidates, identity);
+        Self { full, placed, below, named, alike, identities }
     }
 
     fn is_alike(&self, id: Id, place: Place) -> bool {
@@ -193,7 +200,37 @@ impl<'s> Stack<'s> {
         contents.next().is_some_and(|content| content.bytes.iter().zip(wanted).all(|(was, is)| was == is))
     }
 
-    fn find_old_code(&self, changes: &mut Changes<'_, '_>, options: &Options) {
+    /// The references of a function of a base patch, as far as the new build has their targets.
+    fn links(&self, new: &Program<'_, '_>, successor: Id, base: usize, piece: &Piece<'_>) -> Vec<Link> {
+        let used = || new.symbol(successor).references.iter().map(|reference| reference.target);
+        let is_data = |id: &Id| {
+            let symbol = new.symbol(*id);
+            !symbol.is_named && symbol.kind != Kind::Function && !names::is_function_value(symbol.name)
+        };
+        let pair = |id: Id, target| {
+            let (index, place) = (*self.placed.get(&id)?, alike::place_of(self.below, base, target)?);
+            let size = self.below[place.0].delta.symbols.get(place.1 as usize)?.size;
+            (self.full.symbols[index as usize].size == size).then_some((index, place))
+        };
+        let pairs = piece
+            .fields()
+            .flat_map(|(_, target)| used().filter(is_data).filter_map(move |id| pair(id, target)));
+        let identity = |index| self.identities.get(&index).copied().unwrap_or(Identity::Content);
+        let alike = alike::find(self.full, self.below, pairs.collect(), identity);
+        let counterpart = |target: Target| {
+            let name = piece.name_of(target);
+            let is_same = |id: &Id| match pair(*id, target) {
+                Some(pair) if is_data(id) => alike.get(&pair) == Some(&true),
+                None if is_data(id) && matches!(target, Target::Symbol(_)) => false,
+                _ => new.symbol(*id).name == name,
+            };
+            used().find(is_same).or_else(|| new.find(name, false)).or_else(|| new.find(name, true))
+        };
+        piece.links().filter_map(|(at, target, addend)| Some((at, counterpart(target)?, addend))).collect()
+    }
+
+    /// Returns the last version of each function that the new build changes again.
+    fn find_old_code(&self, changes: &mut Changes<'_, '_>, options: &Options) -> Vec<Running> {
         let new = changes.pairs.new;
         let current: HashSet<Place> =
             self.alike.iter().filter(|(_, is_alike)| **is_alike).map(|((_, place), _)| *place).collect();
@@ -204,7 +241,7 @@ impl<'s> Stack<'s> {
             .iter()
             .map(|(id, index)| (self.full.symbols[*index as usize].name.as_str(), *id))
             .collect();
-        let analysis = Analysis::new(new);
+        let mut outdated = BTreeMap::new();
         let (values, closures) = self.addresses_taken(changes.pairs.old);
         for (place, piece) in self
             .pieces()
@@ -224,25 +261,32 @@ impl<'s> Stack<'s> {
                 changes.refusals.push(refusal(name, RefusalCode::StackMismatch, &message, &help));
             }
             let successor = functions.get(name).filter(|id| new.symbol(**id).kind == Kind::Function);
-            let mut is_awaited = false;
+            let closure_size = closures.get(&place).copied().unwrap_or(0);
             if let Some((id, after)) =
                 successor.and_then(|id| Some((id, Piece::of(self.full, self.placed[id])?)))
             {
-                let is_once = matches!(analysis.runs(*id).only_once(), Some(Root::Once(_)));
-                if is_once && changes.already_run.iter().all(|known| known.function != name) {
-                    let why = "runs only once, under a sync.Once of a base patch".to_owned();
-                    changes.already_run.push(AlreadyRun { function: name.to_owned(), why });
-                }
                 let (was, is) = (uses(&piece), uses(&after));
-                is_awaited = was.keeps_more_than(&is);
+                changes
+                    .base
+                    .awaited
+                    .extend(was.keeps_more_than(&is).then(|| (self.in_base(place), piece.symbol.size)));
+                // A later base patch may already have this version.
+                if !current.iter().any(|other| other.0 > place.0 && self.is_alike(*id, *other)) {
+                    let plain = piece.clone().without_slots();
+                    let links = self.links(new, *id, place.0, &plain);
+                    outdated.insert(
+                        *id,
+                        Running { id: *id, code: plain.bytes, links, is_counted: closure_size > 0 },
+                    );
+                }
                 if is.keeps_more_than(&was) {
                     changes.awaited[1].entry(*id).or_default().parts.clear();
                 }
             }
-            let closure_size = closures.get(&place).copied().unwrap_or(0);
             let code = BaseCode { name: name.to_owned(), start: (), len: piece.symbol.size, closure_size };
-            changes.base.old_code.push((self.in_base(place), code, is_awaited));
+            changes.base.old_code.push((self.in_base(place), code));
         }
+        outdated.into_values().collect()
     }
 
     fn pieces(&self) -> impl Iterator<Item = (Place, Piece<'s>)> {

@@ -4,6 +4,7 @@ mod constants;
 mod edits;
 pub(crate) mod escapes;
 mod foreign;
+mod local_constants;
 mod mixed;
 mod new_state;
 mod nil_fields;
@@ -11,6 +12,9 @@ mod old_code;
 mod old_state;
 mod pairs;
 mod reflection;
+mod repairs;
+mod shadows;
+mod stacked;
 mod start;
 mod types;
 mod variables;
@@ -27,6 +31,7 @@ use crate::program::{Program, refusal};
 use edits::Edits;
 use mixed::Wait;
 pub(crate) use pairs::Pairs;
+pub(crate) use stacked::Running;
 pub(crate) use start::NewError;
 pub(crate) use types::Revived;
 
@@ -69,8 +74,10 @@ pub(crate) struct Base {
     pub(crate) provided: HashMap<Id, InBase>,
     /// The code that runs for a function of the old build, by its address.
     pub(crate) running: HashMap<u64, InBase>,
-    /// Their functions that the new build doesn't have in this form, and whether each has to end before the switch.
-    pub(crate) old_code: Vec<(InBase, BaseCode<()>, bool)>,
+    /// Their functions that the new build doesn't have in this form.
+    pub(crate) old_code: Vec<(InBase, BaseCode<()>)>,
+    /// Those of their functions that have to end before the switch, each with its length.
+    pub(crate) awaited: Vec<(InBase, u64)>,
 }
 
 impl<'p, 'd> Changes<'p, 'd> {
@@ -99,8 +106,13 @@ impl<'p, 'd> Changes<'p, 'd> {
         if refusals.is_empty() {
             let edits = Edits::find(&pairs, &old_code.functions, start.hooks);
             let mixed = mixed::find(&edits);
-            refusals =
-                [new_state::compare(&edits, options), nil_fields::compare(&edits), mixed.refusals].concat();
+            refusals = [
+                new_state::compare(&edits, options),
+                nil_fields::compare(&edits),
+                local_constants::compare(&edits, options),
+                mixed.refusals,
+            ]
+            .concat();
             awaited = mixed.awaited;
             already_run = old_state::find(&edits, &old_code.functions, &variables.overwritten);
         }
@@ -113,11 +125,8 @@ impl<'p, 'd> Changes<'p, 'd> {
                 )
             })
         });
-        let is_kept = |run: &mut AlreadyRun| options.data.get(&run.function) == Some(&DataAction::Keep);
-        let kept = Vec::extract_if(&mut already_run, .., is_kept)
-            .map(|run| format!("the author keeps the old results of {}, which {}", run.function, run.why));
-        let notes = [kept.collect(), types.notes, start.notes, old_code.notes, waits.collect()].concat();
-        Self {
+        let notes = [types.notes, variables.notes, start.notes, old_code.notes, waits.collect()].concat();
+        let mut changes = Self {
             pairs,
             replaced,
             overwritten: variables.overwritten,
@@ -128,9 +137,24 @@ impl<'p, 'd> Changes<'p, 'd> {
             old_code: old_code.functions,
             data: variables.changes,
             awaited,
-            already_run,
+            already_run: Vec::new(),
             notes,
             refusals,
+        };
+        changes.add_already_run(already_run, options);
+        changes
+    }
+
+    /// Lists each function once, unless the author keeps its old results.
+    fn add_already_run(&mut self, found: Vec<AlreadyRun>, options: &Options) {
+        for run in found {
+            let start = format!("the author keeps the old results of {},", run.function);
+            if options.data.get(&run.function) != Some(&DataAction::Keep) {
+                let is_known = self.already_run.iter().any(|known| known.function == run.function);
+                self.already_run.extend((!is_known).then_some(run));
+            } else if !self.notes.iter().any(|note| note.starts_with(&start)) {
+                self.notes.push(format!("{start} which {}", run.why));
+            }
         }
     }
 }

@@ -37,8 +37,9 @@ pub(crate) struct Facts {
     pub(crate) constant_order: Vec<String>,
     /// The type of each variable.
     pub(crate) variables: HashMap<String, String>,
-    type_names: HashMap<Entry, String>,
-    parameters: HashMap<Entry, Attributes>,
+    /// Both ascend by their entries.
+    type_names: Vec<(Entry, String)>,
+    parameters: Vec<(Entry, Attributes)>,
     /// The parameters of the function at each address.
     functions: HashMap<u64, Vec<Entry>>,
     /// The addresses of the functions that are also inlined somewhere.
@@ -188,7 +189,7 @@ impl Facts {
                     if let Some(address) = function {
                         self.functions.entry(address).or_default().push(entry);
                     }
-                    self.parameters.insert(entry, own);
+                    self.parameters.push((entry, own));
                 }
                 gimli::DW_TAG_member => {
                     if let Some((_, members)) = pending.layouts.last_mut() {
@@ -197,7 +198,7 @@ impl Facts {
                 }
                 gimli::DW_TAG_constant => pending.constants.push(own),
                 _ => {
-                    self.type_names.insert(entry, own.name.clone());
+                    self.type_names.push((entry, own.name.clone()));
                     let underlying = Attributes {
                         kind: own.kind,
                         number: own.go_kind.cast_signed(),
@@ -217,14 +218,14 @@ impl Facts {
     }
 
     fn type_name(&self, entry: Option<Entry>) -> &str {
-        entry.and_then(|entry| self.type_names.get(&entry)).map_or("", String::as_str)
+        entry.and_then(|entry| find(&self.type_names, entry)).map_or("", String::as_str)
     }
 
     /// The parameters and results of the function at an address. Assembly has none.
     pub(crate) fn signature(&self, address: u64) -> Vec<Parameter<'_>> {
         let parameter = |entry: &Entry| {
-            let own = self.parameters.get(entry)?;
-            let own = own.origin.map_or(Some(own), |origin| self.parameters.get(&origin))?;
+            let own = find(&self.parameters, *entry)?;
+            let own = own.origin.map_or(Some(own), |origin| find(&self.parameters, origin))?;
             Some(Parameter { name: &own.name, kind: self.type_name(own.kind), is_result: own.is_result })
         };
         let mut all = Vec::new();
@@ -239,24 +240,31 @@ impl Facts {
         self.inlined.contains(&address)
     }
 
-    /// How many integer registers pass a value of a type. `None` if the stack does.
-    pub(crate) fn registers(&self, kind: &str) -> Option<usize> {
+    /// How many integer and floating-point registers pass a value of a type. `None` if the stack does.
+    pub(crate) fn registers(&self, kind: &str) -> Option<[usize; 2]> {
         const PARTS_MAX: usize = 64;
-        let (mut open, mut count) = (vec![kind], 0);
+        let (mut open, mut counts) = (vec![kind], [0; 2]);
         for _ in 0..PARTS_MAX {
-            let Some(kind) = open.pop() else { return Some(count) };
+            let Some(kind) = open.pop() else { return Some(counts) };
             match self.layouts.get(kind).map(|layout| &layout.members) {
-                _ if kind.starts_with("[0]") || ["float32", "float64"].contains(&kind) => {}
+                _ if kind.starts_with("[0]") => {}
+                _ if ["float32", "float64"].contains(&kind) => counts[1] += 1,
                 _ if kind.starts_with('[') && !kind.starts_with("[]") && !kind.starts_with("[1]") => {
                     return None;
                 }
                 Some(members) if !kind.is_empty() && !kind.starts_with('*') => {
                     open.extend(members.iter().map(|(.., part)| part.as_str()));
                 }
-                _ => count += 1,
+                _ => counts[0] += 1,
             }
         }
         None
+    }
+
+    /// The bytes of a value of a type. Pointers, maps, channels and functions have no recorded size.
+    pub(crate) fn size(&self, kind: &str) -> u64 {
+        let recorded = self.layouts.get(kind).map(|layout| layout.size).filter(|size| *size > 0);
+        recorded.unwrap_or_else(|| 8 * self.registers(kind).map_or(0, |[integers, _]| integers as u64))
     }
 
     /// A struct of the runtime.
@@ -277,6 +285,10 @@ impl Facts {
 const GO_KIND: gimli::DwAt = gimli::DwAt(0x2900);
 /// The largest struct of the runtime, `mheap`, is much smaller.
 const LAYOUT_LEN_MAX: u64 = 1 << 24;
+
+fn find<T>(all: &[(Entry, T)], entry: Entry) -> Option<&T> {
+    all.binary_search_by_key(&entry, |(own, _)| *own).ok().map(|at| &all[at].1)
+}
 
 fn is_wanted(depth: isize, tag: DwTag, outer: DwTag) -> bool {
     match (depth, tag) {

@@ -404,11 +404,11 @@ impl Emitter<'_, '_> {
                 }
             }
         }
-        for (place, code, _) in self.changes.base.old_code.iter().filter(|(.., is_awaited)| *is_awaited) {
+        for (place, len) in &self.changes.base.awaited {
             all.push(Awaited {
-                name: code.name.clone(),
+                name: place.name.clone(),
                 start: self.object.in_base(place),
-                len: code.len,
+                len: *len,
                 is_old: true,
             });
         }
@@ -417,7 +417,7 @@ impl Emitter<'_, '_> {
 
     fn base_code(&mut self) -> Vec<BaseCode<Target>> {
         let all = self.changes.base.old_code.iter();
-        all.map(|(place, BaseCode { name, len, closure_size, .. }, _)| BaseCode {
+        all.map(|(place, BaseCode { name, len, closure_size, .. })| BaseCode {
             name: name.clone(),
             start: self.object.in_base(place),
             len: *len,

@@ -59,20 +59,69 @@ pub(crate) fn is_closure_type(name: &str) -> bool {
 
 /// Whether a name belongs to the standard library, or to the language.
 pub(crate) fn is_standard(name: &str) -> bool {
-    const ROOTS: &str = "archive bufio bytes cmp compress container context crypto database debug embed encoding error errors \
-        expvar flag fmt go hash html image index internal io iter log maps math mime net os path plugin reflect regexp runtime \
-        slices sort strconv strings sync syscall testing text time unicode unique vendor weak";
+    /// Ascending.
+    const ROOTS: &[&str] = &[
+        "archive",
+        "bufio",
+        "bytes",
+        "cmp",
+        "compress",
+        "container",
+        "context",
+        "crypto",
+        "database",
+        "debug",
+        "embed",
+        "encoding",
+        "error",
+        "errors",
+        "expvar",
+        "flag",
+        "fmt",
+        "go",
+        "hash",
+        "html",
+        "image",
+        "index",
+        "internal",
+        "io",
+        "iter",
+        "log",
+        "maps",
+        "math",
+        "mime",
+        "net",
+        "os",
+        "path",
+        "plugin",
+        "reflect",
+        "regexp",
+        "runtime",
+        "slices",
+        "sort",
+        "strconv",
+        "strings",
+        "sync",
+        "syscall",
+        "testing",
+        "text",
+        "time",
+        "unicode",
+        "unique",
+        "vendor",
+        "weak",
+    ];
     let first = name.split_once('/').or_else(|| name.split_once('.')).map_or(name, |(first, _)| first);
-    ROOTS.split(' ').any(|root| root == first)
+    ROOTS.binary_search(&first).is_ok()
 }
 
 pub(crate) fn is_runtime(name: &str) -> bool {
     name.starts_with("runtime.") || name.starts_with("internal/runtime/")
 }
 
-/// Whether a function of the runtime sends to a channel.
+/// Whether a function of the runtime can send to a channel.
 pub(crate) fn sends(name: &str) -> bool {
-    matches!(name, "runtime.chansend1" | "runtime.selectnbsend")
+    matches!(name, "runtime.chansend1" | "runtime.selectnbsend" | "runtime.selectgo")
 }
 
 /// Whether the name of a function says that it makes an object or fills in its settings.

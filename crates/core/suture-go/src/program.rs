@@ -1,10 +1,12 @@
 //! One build with its link map, its debug information and its runtime's tables.
 
+use std::cell::RefCell;
 use std::collections::HashMap;
 
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_elf::Build;
 
+use crate::arch::Place;
 use crate::bytes::equal_outside;
 use crate::debug::Facts;
 use crate::error::GoError;
@@ -21,6 +23,8 @@ pub(crate) struct Program<'b, 'd> {
     pub(crate) module: Module<'d>,
     pub(crate) map: LinkMap<'d>,
     pub(crate) hooks: Declared,
+    /// The places of the parameters or the results of the functions that an analysis has asked for.
+    pub(crate) passed: RefCell<HashMap<(Id, bool), Vec<Place>>>,
     named: HashMap<Key<'d>, Id>,
     /// For each symbol those that refer to it, except for a function's own jump tables and for function data.
     users: Vec<Vec<Id>>,
@@ -49,7 +53,8 @@ impl<'b, 'd> Program<'b, 'd> {
         let module = Module::read(build, &facts)?;
         let named = (0..).zip(&map.symbols).filter(|(_, symbol)| symbol.is_named);
         let named = named.map(|(id, symbol)| ((symbol.name, symbol.is_abi0), id)).collect();
-        let mut program = Self { build, facts, module, map, hooks, named, users: Vec::new() };
+        let mut program =
+            Self { build, facts, module, map, hooks, passed: RefCell::default(), named, users: Vec::new() };
         program.users = program.find_users();
         Ok(program)
     }

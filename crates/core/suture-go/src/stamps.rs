@@ -39,7 +39,8 @@ fn shift(program: &Program<'_, '_>, released: &Build<'_>, variable: Id) -> Optio
     Some(i64::from(after?) - i64::from(before?))
 }
 
-fn text<'d>(build: &Build<'d>, header: u64) -> Option<&'d str> {
+/// The string whose header is at an address.
+pub(crate) fn text<'d>(build: &Build<'d>, header: u64) -> Option<&'d str> {
     match build.read_u64(header.checked_add(8)?)? {
         0 => Some(""),
         len => str::from_utf8(build.read(build.read_u64(header)?, len)?).ok(),

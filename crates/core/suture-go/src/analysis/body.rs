@@ -1,12 +1,13 @@
 //! The control flow of one function, and the ways of its values through registers and its frame.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
-use super::reach;
+use super::{passing, reach};
 use crate::arch::{self, Action, Operation, PASSED, Place};
+use crate::descriptor::ITAB_METHODS;
 use crate::link_map::Id;
 use crate::names;
 use crate::program::Program;
@@ -21,60 +22,98 @@ pub(crate) struct Body<'d> {
     pub(crate) targets: Vec<Option<(Id, &'d str)>>,
     pub(crate) next: Vec<Vec<usize>>,
     pub(crate) previous: Vec<Vec<usize>>,
-    /// Whether a result is too large for registers.
-    pub(crate) has_large_result: bool,
+    /// The distance from its stack pointer to that of its caller.
+    frame_size: u64,
 }
+
+/// A field in code: its offset, its target, and the offset in that.
+pub(crate) type Link = (usize, Id, i64);
 
 /// The steps that a search has passed, for each place.
 #[derive(Default)]
-struct Visited(HashMap<Place, Vec<bool>>);
+struct Visited(Vec<(Place, Vec<bool>)>);
 
 impl<'d> Body<'d> {
     pub(super) fn read(program: &Program<'_, 'd>, function: Id) -> Self {
         let symbol = program.symbol(function);
-        let (mut steps, mut targets) = (arch::operations(program.bytes(symbol)), Vec::new());
-        let mut references =
-            symbol.references.iter().filter(|reference| reference.field().is_some()).peekable();
+        let fields = symbol.references.iter().filter(|reference| reference.field().is_some());
+        let links: Vec<_> =
+            fields.map(|reference| (reference.offset as usize, reference.target, reference.addend)).collect();
+        Self::of_code(program, function, program.bytes(symbol), &links)
+    }
+
+    /// Decodes any version of a function. `links` ascend, and lead to symbols of `program`.
+    pub(crate) fn of_code(program: &Program<'_, 'd>, function: Id, code: &[u8], links: &[Link]) -> Self {
+        let link = |bytes: std::ops::Range<usize>| {
+            links[..links.partition_point(|link| link.0 < bytes.end)]
+                .last()
+                .filter(|link| link.0 >= bytes.start)
+        };
+        let duff = |bytes| {
+            link(bytes).filter(|link| program.symbol(link.1).name == "runtime.duffcopy").map(|link| link.2)
+        };
+        let (mut steps, mut targets, frame_size) =
+            (arch::operations(code, duff), Vec::new(), arch::frame_size(code));
         for step in &mut steps {
-            let mut target = None;
-            while let Some(reference) = references.next_if(|next| (next.offset as usize) < step.bytes.end) {
-                target = Some(program.behind_value(reference.target));
-            }
+            let target = link(step.bytes.clone()).map(|link| program.behind_value(link.1));
+            let target = target.filter(|id| program.symbol(*id).name != "runtime.duffcopy");
             match step.action {
                 Action::Call => describe_call(program, target, step),
-                Action::Return => step.reads = passed(program, function, true),
+                Action::Return => {
+                    let results = passing::places(program, function, true).into_iter();
+                    step.reads = results.map(|place| place.shifted(frame_size)).collect();
+                }
                 _ => {}
             }
             targets.push(target.map(|id| (id, program.symbol(id).name)));
         }
         let (next, previous) = (vec![Vec::new(); steps.len()], vec![Vec::new(); steps.len()]);
-        let has_large_result = program.facts.signature(symbol.address).iter().any(|parameter| {
-            parameter.is_result
-                && program.facts.registers(parameter.kind).is_none_or(|count| count > PASSED.len())
-        });
-        let mut body = Self { steps, targets, next, previous, has_large_result };
+        let mut body = Self { steps, targets, next, previous, frame_size };
         body.connect();
-        body.pass_slots();
+        body.add_small_fields();
+        body.pass_messages();
         body
     }
 
-    /// A large result and a message for a channel leave through slots that the function only writes.
-    fn pass_slots(&mut self) {
-        let is_exit = |at: &usize| {
-            self.has_large_result && self.steps[*at].action == Action::Return
-                || names::sends(self.callee(*at))
-        };
-        let exits: Vec<_> = (0..self.steps.len()).filter(is_exit).collect();
-        if exits.is_empty() {
+    /// A step that moves several words of the frame also moves the fields that begin inside them.
+    fn add_small_fields(&mut self) {
+        let all = self.steps.iter().flat_map(|step| step.reads.iter().chain(&step.writes));
+        let mut seen = HashSet::new();
+        let small: Vec<_> =
+            all.copied().filter(|place| place.word() != *place && seen.insert(*place)).collect();
+        for places in self.steps.iter_mut().flat_map(|step| [&mut step.reads, &mut step.writes]) {
+            if !small.is_empty() && places.iter().filter(|place| matches!(place, Place::Slot(_))).count() > 1
+            {
+                let inside: Vec<_> =
+                    small.iter().copied().filter(|field| places.contains(&field.word())).collect();
+                places.extend(inside);
+            }
+        }
+    }
+
+    /// A message for a channel leaves through slots that the function only writes.
+    fn pass_messages(&mut self) {
+        let sends: Vec<_> = self.calls().filter(|at| names::sends(self.callee(*at))).collect();
+        if sends.is_empty() {
             return;
         }
         let mut known: HashSet<_> = self.steps.iter().flat_map(|step| &step.reads).collect();
         let written = self.steps.iter().flat_map(|step| &step.writes);
         let slots: Vec<_> =
             written.filter(|place| matches!(place, Place::Slot(_)) && known.insert(place)).copied().collect();
-        for at in exits {
+        for at in sends {
             self.steps[at].reads.extend(&slots);
         }
+    }
+
+    /// The place in which this function finds a parameter or leaves a result that its caller has in `place`.
+    pub(crate) fn inside(&self, place: Place) -> Place {
+        place.shifted(self.frame_size)
+    }
+
+    /// The reverse of [`Self::inside`].
+    pub(crate) fn outside(&self, place: Place) -> Place {
+        place.shifted(self.frame_size.wrapping_neg())
     }
 
     fn connect(&mut self) {
@@ -110,13 +149,22 @@ impl<'d> Body<'d> {
         (0..self.steps.len()).filter(|at| self.steps[*at].action == Action::Call)
     }
 
-    /// The indirect calls whose addresses are loaded from an offset in a table.
-    pub(crate) fn calls_through(&self, offset: u64) -> impl Iterator<Item = usize> {
-        self.calls().filter(move |at| {
-            let address = self.steps[*at].reads.first().filter(|_| self.targets[*at].is_none());
-            let origins = address.into_iter().flat_map(|place| self.origins(*at, *place));
-            origins.filter_map(|(origin, _)| self.steps[origin?].pointer).any(|(_, found)| found == offset)
+    /// For an indirect call: the step that loads its address, the place of the table, and the offset in that.
+    pub(crate) fn table_load(&self, at: usize) -> Option<(usize, Place, u64)> {
+        let address = self.steps[at].reads.first().filter(|_| self.is_indirect(at))?;
+        self.origins(at, *address).into_iter().find_map(|(origin, _)| {
+            let (table, offset) = self.steps[origin?].pointer?;
+            Some((origin?, table, offset))
         })
+    }
+
+    pub(crate) fn is_indirect(&self, at: usize) -> bool {
+        self.steps[at].action == Action::Call && self.targets[at].is_none()
+    }
+
+    /// Whether a step calls a function value, and no method of an interface.
+    pub(crate) fn calls_value(&self, at: usize) -> bool {
+        self.table_load(at).is_some_and(|(.., offset)| offset < ITAB_METHODS as u64)
     }
 
     /// The name of the function that a step calls directly, or an empty one.
@@ -182,7 +230,7 @@ impl<'d> Body<'d> {
                         () if std::mem::replace(&mut seen[before], true) => {}
                         () if !self.overwrites(before, place) => open.push(before),
                         () if step.action == Action::Copy => {
-                            copies.extend(step.reads.iter().map(|from| (before, *from)));
+                            copies.extend(step.sources_of(place).map(|from| (before, from)));
                         }
                         () => found.push((Some(before), place)),
                     }
@@ -194,6 +242,15 @@ impl<'d> Body<'d> {
 
     /// The steps that read a value or access memory through it, each with the place where it is then. Copies are skipped.
     pub(crate) fn uses(&self, origin: Option<usize>, place: Place) -> Vec<(usize, Place)> {
+        self.find_uses(origin, place, false)
+    }
+
+    /// The same, and the indirect calls that have the value in a register for arguments.
+    pub(crate) fn possible_uses(&self, origin: Option<usize>, place: Place) -> Vec<(usize, Place)> {
+        self.find_uses(origin, place, true)
+    }
+
+    fn find_uses(&self, origin: Option<usize>, place: Place, has_indirect: bool) -> Vec<(usize, Place)> {
         let (mut found, mut copies, mut visited) = (Vec::new(), vec![(origin, place)], Visited::default());
         while let Some((origin, place)) = copies.pop() {
             let (seen, mut open) =
@@ -203,9 +260,12 @@ impl<'d> Body<'d> {
                 else {
                     continue;
                 };
-                if step.reads.contains(&place) || step.pointer.is_some_and(|(base, _)| base == place) {
+                if step.reads.contains(&place)
+                    || step.pointer.is_some_and(|(base, _)| base == place)
+                    || has_indirect && self.is_indirect(at) && PASSED.contains(&place)
+                {
                     match step.action {
-                        Action::Copy => copies.extend(step.writes.iter().map(|to| (Some(at), *to))),
+                        Action::Copy => copies.extend(step.copies_of(place).map(|to| (Some(at), to))),
                         _ => found.push((at, place)),
                     }
                 }
@@ -220,7 +280,12 @@ impl<'d> Body<'d> {
 
 impl Visited {
     fn of(&mut self, place: Place, body: &Body<'_>) -> &mut [bool] {
-        self.0.entry(place).or_insert_with(|| vec![false; body.steps.len()])
+        // A value passes few places, so hashing would cost more than it saves.
+        let index = self.0.iter().position(|(known, _)| *known == place).unwrap_or(self.0.len());
+        if index == self.0.len() {
+            self.0.push((place, vec![false; body.steps.len()]));
+        }
+        &mut self.0[index].1
     }
 }
 
@@ -240,44 +305,7 @@ fn describe_call(program: &Program<'_, '_>, callee: Option<Id>, step: &mut Opera
     } else if name.starts_with("runtime.") && is_any(&["panic", "goPanic", "gopanic", "morestack"]) {
         (step.action, step.falls_through) = (Action::Compute, is_any(&["morestack"]));
     } else {
-        (step.reads, step.writes) = (passed(program, callee, false), passed(program, callee, true));
+        [step.reads, step.writes] =
+            [false, true].map(|is_result| passing::places(program, callee, is_result));
     }
-}
-
-/// The registers with the parameters of a function, or with its results that are no errors.
-fn passed(program: &Program<'_, '_>, function: Id, is_result: bool) -> Vec<Place> {
-    let all = typed_registers(program, function, is_result).into_iter();
-    all.filter(|(_, kind)| !is_result || *kind != "error").map(|(place, _)| place).collect()
-}
-
-/// The registers with the parameters or the results of a function, each with the type that it is a part of.
-pub(super) fn typed_registers<'p>(
-    program: &'p Program<'_, '_>,
-    function: Id,
-    is_result: bool,
-) -> Vec<(Place, &'p str)> {
-    let symbol = program.symbol(function);
-    let signature = program.facts.signature(symbol.address);
-    let (mut free, mut places) = (&PASSED[..], Vec::new());
-    let has_hidden_dictionary = !is_result
-        && symbol.name.contains("[go.shape.")
-        && signature.iter().all(|parameter| parameter.name != ".dict");
-    let kinds =
-        signature.iter().filter(|parameter| parameter.is_result == is_result).map(|parameter| parameter.kind);
-    for kind in has_hidden_dictionary.then_some("uintptr").into_iter().chain(kinds) {
-        if let Some((taken, rest)) =
-            program.facts.registers(kind).and_then(|count| free.split_at_checked(count))
-        {
-            places.extend(taken.iter().map(|place| (*place, kind)));
-            free = rest;
-        }
-    }
-    // The debug information of a function that is also inlined lacks its unnamed results.
-    if is_result
-        && signature.iter().all(|parameter| !parameter.is_result)
-        && program.facts.is_inlined(symbol.address)
-    {
-        places.extend(PASSED[..2].iter().map(|place| (*place, "")));
-    }
-    places
 }

@@ -1,23 +1,103 @@
-//! Names the field that a step loads or stores, where the debug information gives the type of its pointer.
+//! Names the variable or field that a value is in, where the debug information gives the type of its pointer.
 
-use super::Analysis;
-use super::body::{Origin, typed_registers};
-use crate::arch::Action;
+use super::body::Origin;
+use super::{Analysis, passing};
+use crate::arch::{Action, PASSED};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
 /// How many pointers, or how many nested structs, lie between a known type and a field.
 const DEPTH_MAX: usize = 6;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Field<'p> {
     /// The innermost struct that has it.
     pub(crate) owner: &'p str,
     name: &'p str,
-    kind: &'p str,
+    pub(crate) kind: &'p str,
+}
+
+/// A variable or a field that has a value, or has it in a map or a slice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Holder<'p> {
+    Variable(Id),
+    Field(Field<'p>),
+}
+
+/// Where a value comes from.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Source<'p> {
+    /// `None` for a parameter or a result.
+    pub(super) holder: Option<Holder<'p>>,
+    /// The type of the holder, the parameter or the result.
+    pub(super) kind: &'p str,
+}
+
+impl Holder<'_> {
+    /// Whether a function uses the variable, or is in the package of the field.
+    pub(super) fn is_near(self, analysis: &Analysis<'_, '_>, function: Id) -> bool {
+        match self {
+            Self::Variable(id) => analysis.program.users(id).contains(&function),
+            Self::Field(field) => names::package(field.owner) == names::package(analysis.name(function)),
+        }
+    }
 }
 
 impl<'p> Analysis<'p, '_> {
+    pub(super) fn source(&self, function: Id, origin: Origin) -> Option<Source<'p>> {
+        self.sources(function, origin).next()
+    }
+
+    /// Whether a value is loaded from a holder, or from an object that the holder leads to.
+    pub(super) fn is_from(&self, function: Id, origin: Origin, holder: Holder<'_>) -> bool {
+        let mut sources = self.sources(function, origin);
+        match holder {
+            Holder::Variable(id) => {
+                sources.any(|source| matches!(source.holder, Some(Holder::Variable(own)) if own == id))
+            }
+            Holder::Field(field) => {
+                matches!(sources.next().and_then(|source| source.holder), Some(Holder::Field(own)) if own == field)
+            }
+        }
+    }
+
+    /// The source of a value, and then those of the pointers that it is loaded through.
+    fn sources(&self, function: Id, origin: Origin) -> impl Iterator<Item = Source<'p>> {
+        let body = self.body(function);
+        let container = {
+            let body = self.body(function);
+            move |(origin, _): &Origin| {
+                let (at, step) = ((*origin)?, &body.steps[(*origin)?]);
+                let base = match step.action {
+                    Action::Call => body.callee(at).starts_with("runtime.mapa").then_some(PASSED[1]),
+                    _ => step.pointer.map(|(base, _)| base).or(step.reads.first().copied()),
+                };
+                body.origins(at, base?).first().copied()
+            }
+        };
+        let chain = std::iter::successors(Some(origin), container).take(DEPTH_MAX);
+        chain.filter_map(move |(origin, place)| {
+            let passed = |id, is_result| {
+                let (_, kind) =
+                    passing::typed(self.program, id, is_result).into_iter().find(|(own, _)| *own == place)?;
+                Some(Source { holder: None, kind })
+            };
+            let Some(at) = origin else { return passed(function, false) };
+            match body.target(at) {
+                Some(id) if self.is_variable(id) => {
+                    Some(Source { holder: Some(Holder::Variable(id)), kind: self.type_of(id) })
+                }
+                Some(id) if !names::is_runtime(self.name(id)) && body.steps[at].action == Action::Call => {
+                    passed(id, true)
+                }
+                Some(_) => None,
+                None => self
+                    .field(function, at)
+                    .map(|field| Source { holder: Some(Holder::Field(field)), kind: field.kind }),
+            }
+        })
+    }
+
     pub(crate) fn field(&self, function: Id, at: usize) -> Option<Field<'p>> {
         self.field_within(function, at, DEPTH_MAX)
     }
@@ -46,7 +126,7 @@ impl<'p> Analysis<'p, '_> {
     fn pointee(&self, function: Id, (origin, place): Origin, depth: usize) -> Option<&'p str> {
         let body = self.body(function);
         let passed = |id, is_result| {
-            let mut all = typed_registers(self.program, id, is_result).into_iter();
+            let mut all = passing::typed(self.program, id, is_result).into_iter();
             all.find(|(register, _)| *register == place)?.1.strip_prefix('*')
         };
         let Some(at) = origin else { return passed(function, false) };

@@ -1,15 +1,14 @@
-//! Follows a value through direct calls, to a place that outlives a request.
+//! Follows a value through calls and channels, to a place that outlives a request.
 
 use std::collections::{HashSet, VecDeque};
 
 use super::body::Origin;
-use super::outputs::IN_FRAME;
-use super::{Analysis, Body, Output, Sink, reach};
+use super::{Analysis, Body, Input, Output, Sink, passing, reach};
 use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
 use crate::names;
 
-/// How many calls and returns a value is followed through.
+/// How many calls and returns a verdict is followed through, or a value that may not be the changed one.
 const DISTANCE_MAX: usize = 5;
 /// Methods of the standard library that keep their arguments in their receiver.
 const KEEPING: [&str; 10] = [
@@ -56,6 +55,8 @@ struct Context {
     /// The calls that have passed the value down to it.
     calls: Vec<(Id, usize)>,
     distance: usize,
+    /// Whether the value is the changed one or holds it. Any field of such an object, for example, may be another.
+    is_certain: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -64,8 +65,6 @@ enum Lead {
     Value(Origin),
     /// It is stored behind the pointer that a step finds in a place.
     Behind(usize, Place),
-    /// It is part of the large result of this call. Such a result is copied through pointers into the frame.
-    Large(usize),
 }
 
 pub(crate) struct Search<'a, 'd> {
@@ -83,30 +82,59 @@ impl<'a, 'd> Search<'a, 'd> {
     ) -> Vec<Keeper> {
         let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new() };
         for (output, change) in outputs {
-            let context = Context { function, change: *change, calls: Vec::new(), distance: 0 };
+            let context =
+                Context::start(function, *change).doubtful_if(is_transformed(analysis, function, output));
             match output.sink {
                 Sink::Variable(_) | Sink::Field(_) => search.stored(&context, output.at),
-                Sink::Argument(_, place) => search.passed(&context, output.at, place),
-                Sink::Result(place) => search.returned(&context, place),
+                Sink::Argument(..) | Sink::Indirect(..) => search.passed(&context, output.at, output.place),
+                Sink::Result(_) => search.returned(&context, output.place),
             }
         }
+        search.finish()
+    }
+
+    /// The places that keep the address which a step takes.
+    pub(crate) fn keepers_of_address(
+        analysis: &'a Analysis<'a, 'd>,
+        (function, at): (Id, usize),
+    ) -> Vec<Keeper> {
+        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new() };
+        let (body, context) = (analysis.body(function), Context::start(function, Change::Computed));
+        for place in body.steps[at].writes.iter().filter(|_| body.steps[at].action != Action::Call) {
+            search.add(&context, Lead::Value((Some(at), *place)));
+        }
+        search.finish()
+    }
+
+    fn finish(mut self) -> Vec<Keeper> {
         let mut seen = HashSet::new();
-        while let Some((context, lead)) = search.open.pop_front() {
-            if seen.insert((context.function, context.change, context.calls.last().copied(), lead)) {
+        while let Some((context, lead)) = self.open.pop_front() {
+            if seen.insert((
+                context.function,
+                context.change,
+                context.is_certain,
+                context.calls.last().copied(),
+                lead,
+            )) {
                 match lead {
-                    Lead::Value(origin) => search.follow(&context, origin),
-                    Lead::Behind(at, place) => search.find_owner(&context, at, place),
-                    Lead::Large(at) => search.find_copies(&context, at),
+                    Lead::Value(origin) => self.follow(&context, origin),
+                    Lead::Behind(at, place) => self.find_owner(&context, at, place),
                 }
             }
         }
-        search.found.sort_unstable();
-        search.found.dedup();
-        search.found
+        self.found.sort_unstable();
+        self.found.dedup();
+        self.found
     }
 
     fn add(&mut self, context: &Context, lead: Lead) {
         self.open.push_back((context.clone(), lead));
+        // This function may copy a small field only as a part of its word.
+        if let Lead::Value((origin, place)) = lead
+            && place.word() != place
+        {
+            self.open.push_back((context.clone(), Lead::Value((origin, place.word()))));
+        }
     }
 
     fn keep(&mut self, context: &Context, at: usize, keeper: Keeper) {
@@ -129,18 +157,6 @@ impl<'a, 'd> Search<'a, 'd> {
         }
     }
 
-    /// A large result may go into the caller's own result, or into an object that the caller makes.
-    fn find_copies(&mut self, context: &Context, at: usize) {
-        let body = self.analysis.body(context.function);
-        self.keep_if_early(context, at);
-        if body.has_large_result {
-            self.returned(context, IN_FRAME);
-        }
-        for allocation in body.calls().filter(|call| body.allocates(*call)) {
-            self.add(context, Lead::Value((Some(allocation), PASSED[0])));
-        }
-    }
-
     fn keep_if_constructor(&mut self, context: &Context) {
         let (analysis, function) = (self.analysis, context.function);
         let is_value = |user| {
@@ -158,7 +174,7 @@ impl<'a, 'd> Search<'a, 'd> {
     fn follow(&mut self, context: &Context, (origin, place): Origin) {
         let (analysis, function) = (self.analysis, context.function);
         let body = analysis.body(function);
-        for (at, place) in body.uses(origin, place) {
+        for (at, place) in body.possible_uses(origin, place) {
             let step = &body.steps[at];
             match step.action {
                 Action::Store if step.reads.contains(&place) => self.stored(context, at),
@@ -173,6 +189,7 @@ impl<'a, 'd> Search<'a, 'd> {
                 Action::Compute | Action::Load
                     if step.reads.len() + usize::from(step.action == Action::Load) == 1 =>
                 {
+                    let context = &context.doubtful_if(step.action == Action::Load);
                     for to in step.writes.iter().filter(|to| **to != Place::Flags) {
                         self.add(context, Lead::Value((Some(at), *to)));
                     }
@@ -214,7 +231,15 @@ impl<'a, 'd> Search<'a, 'd> {
 
     fn passed(&mut self, context: &Context, at: usize, place: Place) {
         let (analysis, body) = (self.analysis, self.analysis.body(context.function));
-        let Some((callee, name)) = body.targets[at] else { return };
+        let Some((callee, name)) = body.targets[at] else {
+            let callees = self.dispatches(context).then(|| analysis.callees((context.function, at)));
+            for callee in callees.into_iter().flatten().filter(|id| !names::is_standard(analysis.name(*id))) {
+                if passing::places(analysis.program, callee, false).contains(&place) {
+                    self.enter(context, at, callee, place);
+                }
+            }
+            return;
+        };
         let method = name.rsplit('.').next().unwrap_or_default();
         if name == "runtime.newproc" {
             let started = (0..at)
@@ -227,8 +252,7 @@ impl<'a, 'd> Search<'a, 'd> {
                 self.keep(context, at, Keeper::Function(context.function));
             }
         } else if names::sends(name) {
-            // The receiver is unknown. Later messages belong to requests.
-            self.keep_if_early(context, at);
+            self.sent(context, at, place);
         } else if name.starts_with("runtime.mapassign") {
             // A key is only kept as data of startup code, such as an entry of a deny list.
             if context.change == Change::Computed
@@ -247,13 +271,44 @@ impl<'a, 'd> Search<'a, 'd> {
                 self.keep(context, at, Keeper::Function(context.function));
             }
             for result in body.steps[at].writes.iter().filter(|_| !name.starts_with("runtime.map")) {
-                self.add(context, Lead::Value((Some(at), *result)));
+                self.add(&context.doubtful_if(true), Lead::Value((Some(at), *result)));
             }
-        } else if context.distance < DISTANCE_MAX && context.calls.len() < 2 {
+        } else {
+            self.enter(context, at, callee, place);
+        }
+    }
+
+    /// Whether a value is followed through interfaces and function fields, which may lead to code that never gets it.
+    fn dispatches(&self, context: &Context) -> bool {
+        let is_first = context.distance == 0 && !names::is_standard(self.analysis.name(context.function));
+        context.change == Change::Computed && (context.is_certain || is_first)
+    }
+
+    fn enter(&mut self, context: &Context, at: usize, callee: Id, place: Place) {
+        if context.can_descend() {
             let calls = [&context.calls[..], &[(context.function, at)]].concat();
-            let inner =
-                Context { function: callee, calls, distance: context.distance + 1, change: context.change };
-            self.add(&inner, Lead::Value((None, place)));
+            let inner = Context { function: callee, calls, distance: context.distance + 1, ..*context };
+            self.add(&inner, Lead::Value((None, self.analysis.body(callee).inside(place))));
+        }
+    }
+
+    fn sent(&mut self, context: &Context, at: usize, place: Place) {
+        let analysis = self.analysis;
+        if context.change != Change::Computed {
+            return;
+        }
+        let dispatches = self.dispatches(context);
+        let receivers =
+            if dispatches { analysis.receivers_of(context.function, at, place) } else { Vec::new() };
+        // Startup code has no requests, so its messages last. The other slots of a `select` only describe its cases.
+        if !receivers.is_empty() || analysis.body(context.function).callee(at) != "runtime.selectgo" {
+            self.keep_if_early(context, at);
+        }
+        for received in receivers {
+            let function = received.function;
+            self.found.extend(received.is_polled.then_some(Keeper::Function(function)));
+            let there = Context { function, calls: Vec::new(), distance: context.distance + 1, ..*context };
+            self.add(&there, Lead::Value((Some(received.at), received.place)));
         }
     }
 
@@ -268,12 +323,15 @@ impl<'a, 'd> Search<'a, 'd> {
         let signature = analysis.program.facts.signature(analysis.program.symbol(context.function).address);
         let is_provider = is_computed && signature.iter().all(|parameter| parameter.is_result);
         outer.distance += usize::from(!is_provider || outer.distance == 0);
-        if outer.distance > DISTANCE_MAX {
+        if outer.distance > DISTANCE_MAX && !context.is_unlimited() {
             return Vec::new();
         }
         let mut sites = analysis.sites(context.function);
         if is_computed {
-            sites.extend(analysis.value_calls(context.function));
+            sites.extend(analysis.value_calls(context.function, self.dispatches(context)).iter());
+        }
+        if self.dispatches(context) || is_computed && context.distance == 0 {
+            sites.extend(analysis.interface_calls(context.function));
         }
         let calls =
             sites.into_iter().filter(|(id, at)| self.analysis.body(*id).steps[*at].action == Action::Call);
@@ -283,20 +341,13 @@ impl<'a, 'd> Search<'a, 'd> {
     fn returned(&mut self, context: &Context, place: Place) {
         let (analysis, function) = (self.analysis, context.function);
         self.keep_if_constructor(context);
+        let place = analysis.body(function).outside(place);
         for (outer, at) in self.callers(context) {
-            match place {
-                Place::Slot(_) if context.change == Change::Computed => self.add(&outer, Lead::Large(at)),
-                Place::Slot(_) => {}
-                _ => self.add(&outer, Lead::Value((Some(at), place))),
+            // Startup code may hand out the address of a large result.
+            if matches!(place, Place::Slot(_)) {
+                self.keep_if_early(&outer, at);
             }
-        }
-        if context.distance == 0 && context.change == Change::Computed {
-            for (function, at) in analysis.interface_calls(function) {
-                self.add(
-                    &Context { function, distance: 1, ..context.clone() },
-                    Lead::Value((Some(at), place)),
-                );
-            }
+            self.add(&outer, Lead::Value((Some(at), place)));
         }
         if context.calls.is_empty() {
             for user in analysis.users(function) {
@@ -330,7 +381,12 @@ impl<'a, 'd> Search<'a, 'd> {
                 _ if callee.starts_with("runtime.mapa") => {
                     self.add(&context.cached_if(is_cache(&body, origin)), Lead::Behind(origin, PASSED[1]));
                 }
-                _ if step.action == Action::Call => self.add(context, Lead::Value((Some(origin), place))),
+                _ if step.action == Action::Call => {
+                    // An object that a caller only lends is the state of some work, such as a parser.
+                    let is_lent =
+                        context.distance > context.calls.len() && (body.steps[at].action != Action::Store);
+                    self.add(&context.doubtful_if(is_lent), Lead::Value((Some(origin), place)));
+                }
                 _ => {
                     let base = step.pointer.map(|(base, _)| base).or(step.reads.first().copied());
                     self.open.extend(base.map(|base| (context.clone(), Lead::Behind(origin, base))));
@@ -366,10 +422,33 @@ impl<'a, 'd> Search<'a, 'd> {
 }
 
 impl Context {
+    fn start(function: Id, change: Change) -> Self {
+        Self { function, change, calls: Vec::new(), distance: 0, is_certain: true }
+    }
+
+    fn doubtful_if(&self, is_doubtful: bool) -> Self {
+        Self { is_certain: self.is_certain && !is_doubtful, ..self.clone() }
+    }
+
+    fn is_unlimited(&self) -> bool {
+        self.is_certain && self.change == Change::Computed
+    }
+
+    fn can_descend(&self) -> bool {
+        self.is_unlimited() || self.distance < DISTANCE_MAX && self.calls.len() < 2
+    }
+
     /// A cache answers in place of the function, so any change of that counts.
     fn cached_if(&self, is_cache: bool) -> Self {
         Self { change: if is_cache { Change::Computed } else { self.change }, ..self.clone() }
     }
+}
+
+/// Whether an output is what other functions, or the standard library, make of a parameter. Most such values are parsed input.
+fn is_transformed(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
+    let is_call = |input: &Input<'_>| matches!(input, Input::Symbol(name) if !names::is_runtime(name) && analysis.program.find(name, false).is_some_and(|id| analysis.is_function(id)));
+    output.inputs.iter().any(|input| matches!(input, Input::Parameter(_)))
+        && (names::is_standard(analysis.name(function)) || output.inputs.iter().any(is_call))
 }
 
 /// Whether a function looks into a map of some type, calls another function, and then assigns to the map.

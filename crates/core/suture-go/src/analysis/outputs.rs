@@ -10,8 +10,8 @@ use crate::arch::{Action, PASSED, Place};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
-/// Stands for any slot in a [`Sink`], because frames differ between builds.
-pub(super) const IN_FRAME: Place = Place::Slot(0);
+/// Stands for any slot of a message in a [`Sink`], because frames differ between builds.
+const IN_FRAME: Place = Place::Slot(0);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Input<'d> {
@@ -32,12 +32,16 @@ pub(crate) enum Sink<'d> {
     /// An offset from a pointer.
     Field(u64),
     Argument(&'d str, Place),
+    /// An argument of a call through this offset in an itab or a closure.
+    Indirect(u64, Place),
     Result(Place),
 }
 
 #[derive(Debug)]
 pub(crate) struct Output<'d> {
     pub(crate) at: usize,
+    /// Where an argument or a result is during that step.
+    pub(super) place: Place,
     pub(crate) sink: Sink<'d>,
     pub(crate) inputs: BTreeSet<Input<'d>>,
     /// The functions whose addresses are part of the value.
@@ -75,18 +79,30 @@ impl<'d> Analysis<'_, 'd> {
                     all.push(slicer.stored(at, Sink::Field(offset)));
                 }
                 (Action::Call, Some(_), _) | (Action::Return, ..) if is_followed => {
-                    for place in &step.reads {
-                        let exit = if matches!(place, Place::Slot(_)) { IN_FRAME } else { *place };
-                        let sink =
-                            if callee.is_empty() { Sink::Result(exit) } else { Sink::Argument(callee, exit) };
-                        all.push(slicer.output(at, sink, body.origins(at, *place)));
+                    for place in step.reads.iter().copied() {
+                        let sink = match place {
+                            _ if callee.is_empty() => Sink::Result(body.outside(place)),
+                            Place::Slot(_) if names::sends(callee) => Sink::Argument(callee, IN_FRAME),
+                            _ => Sink::Argument(callee, place),
+                        };
+                        all.push(Output { place, ..slicer.output(at, sink, body.origins(at, place)) });
                     }
                 }
-                // A large result of constants is copied from a template.
-                (Action::Compute | Action::Load, Some((id, _)), _)
-                    if body.has_large_result && self.is_template(id) =>
-                {
-                    all.push(slicer.output(at, Sink::Result(IN_FRAME), vec![(Some(at), IN_FRAME)]));
+                (Action::Call, None, _) => {
+                    let Some((.., offset)) = body.table_load(at) else { continue };
+                    // The arguments end before the first register that an earlier call has overwritten.
+                    for place in PASSED {
+                        let origins = body.origins(at, place);
+                        let is_set =
+                            |at: usize| body.steps[at].writes.contains(&place) || body.is_indirect(at);
+                        if !origins.iter().all(|(origin, own)| *own != place || origin.is_none_or(is_set)) {
+                            break;
+                        }
+                        all.push(Output {
+                            place,
+                            ..slicer.output(at, Sink::Indirect(offset, place), origins)
+                        });
+                    }
                 }
                 _ => {}
             }
@@ -159,7 +175,7 @@ impl<'d> Slicer<'_, 'd> {
             }
             open.extend(self.operands.entry(origin).or_insert_with(|| operands(body, origin)).iter());
         }
-        Output { at, sink, inputs, functions }
+        Output { at, place: IN_FRAME, sink, inputs, functions }
     }
 }
 

@@ -40,7 +40,7 @@ pub(crate) enum Root {
 }
 
 /// When a piece of code runs.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Runs {
     pub(crate) roots: Vec<Root>,
     /// Whether it can also run at any later time.
@@ -63,6 +63,10 @@ impl<'d> Analysis<'_, 'd> {
     }
 
     pub(crate) fn runs(&self, function: Id) -> Runs {
+        self.runs.borrow_mut().entry(function).or_insert_with(|| self.find_runs(function)).clone()
+    }
+
+    fn find_runs(&self, function: Id) -> Runs {
         let (mut runs, mut open, mut seen) =
             (Runs::default(), VecDeque::from([function]), BTreeSet::from([function]));
         // Loops are looked for only on the ways that lead to a root, since that needs decoding.
@@ -169,6 +173,10 @@ impl<'d> Analysis<'_, 'd> {
 
     /// Whether a `go` statement names a function, which the compiler may have wrapped.
     pub(crate) fn is_goroutine(&self, function: Id) -> bool {
+        *self.goroutines.borrow_mut().entry(function).or_insert_with(|| self.is_started(function))
+    }
+
+    fn is_started(&self, function: Id) -> bool {
         let wrappers = self.users(function).filter(|user| names::is_numbered_function(self.name(*user)));
         wrappers
             .chain([function])

@@ -1,5 +1,6 @@
 //! Reads and writes the x86-64 code of Go functions.
 
+mod blocks;
 mod operations;
 mod wake;
 
@@ -10,7 +11,9 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
 use suture_delta::model::JUMP_LEN;
 
-pub(crate) use operations::{Action, BARRIER_BUFFER, Operation, PASSED, Place, operations};
+pub(crate) use operations::{
+    Action, BARRIER_BUFFER, CLOSURE, FLOATS, Operation, PASSED, Place, operations, slots,
+};
 pub(crate) use wake::{Wake, WakeField};
 
 /// The byte between functions.
@@ -22,6 +25,30 @@ fn instructions(code: &[u8], address: u64) -> impl Iterator<Item = Instruction> 
 
 fn branch(instruction: &Instruction) -> Option<u64> {
     (instruction.op0_kind() == OpKind::NearBranch64).then(|| instruction.near_branch_target())
+}
+
+/// The distance from the stack pointer of a function to that of its caller.
+pub(crate) fn frame_size(code: &[u8]) -> u64 {
+    /// The check of the stack comes first.
+    const PROLOGUE_LEN: usize = 10;
+    let mut size = 8_u64;
+    for instruction in instructions(code, 0).take(PROLOGUE_LEN) {
+        let number = instruction.try_immediate(1).unwrap_or(0);
+        match (instruction.mnemonic(), instruction.op0_register()) {
+            (Mnemonic::Push, Register::RBP) => size += 8,
+            (Mnemonic::Sub, Register::RSP) => return size.wrapping_add(number),
+            // Adding -128 has a shorter encoding than subtracting 128.
+            (Mnemonic::Add, Register::RSP) => return size.wrapping_sub(number),
+            (Mnemonic::Ret, _) => break,
+            _ => {}
+        }
+    }
+    size
+}
+
+/// Whether code has the bytes of a call through a register. This is much faster than decoding it.
+pub(crate) fn may_call_value(code: &[u8]) -> bool {
+    code.windows(2).any(|pair| pair[0] == 0xff && pair[1] & 0xf8 == 0xd0)
 }
 
 /// How control can flow in a function.

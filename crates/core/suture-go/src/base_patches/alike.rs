@@ -14,6 +14,7 @@ use crate::emit::SLOT;
 pub(super) type Place = (usize, u32);
 
 /// The content of a symbol.
+#[derive(Clone)]
 pub(super) struct Piece<'d> {
     pub(super) delta: &'d Delta,
     pub(super) symbol: &'d Symbol,
@@ -33,7 +34,7 @@ impl<'d> Piece<'d> {
     }
 
     /// Code loads the address of an itab that the runtime may have made, and that depends on the base patches.
-    fn without_slots(mut self) -> Self {
+    pub(super) fn without_slots(mut self) -> Self {
         for own in &mut self.relocations {
             let Target::Symbol(index) = own.target else { continue };
             if self.delta.symbols[index as usize].name.starts_with(SLOT)
@@ -55,6 +56,11 @@ impl<'d> Piece<'d> {
     /// The offset of each field, and what it refers to.
     pub(super) fn fields(&self) -> impl Iterator<Item = (usize, Target)> {
         self.relocations.iter().map(|own| ((own.offset - self.symbol.offset) as usize, own.target))
+    }
+
+    /// The same, with the addend of each.
+    pub(super) fn links(&self) -> impl Iterator<Item = (usize, Target, i64)> {
+        self.fields().zip(&self.relocations).map(|((at, target), relocation)| (at, target, relocation.addend))
     }
 
     pub(super) fn name_of(&self, target: Target) -> &'d str {

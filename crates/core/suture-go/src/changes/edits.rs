@@ -25,11 +25,15 @@ pub(super) struct Edits<'p, 'd> {
     pub(super) hooked: BTreeSet<&'d str>,
     /// Those of the hook before the switch. New code may run before the other one does.
     pub(super) prepared: BTreeSet<&'d str>,
+    /// The closures among `hooked`, which their names don't identify.
+    pub(super) closures: Vec<Id>,
+    /// The variables and types that base patches have added.
+    pub(super) provided: BTreeSet<Id>,
 }
 
 impl<'p, 'd> Edits<'p, 'd> {
     pub(super) fn find(pairs: &'p Pairs<'p, 'd>, old_code: &[(Id, OldCode)], hooks: [Option<Id>; 4]) -> Self {
-        let (sides, replaced) = ([pairs.old, pairs.new].map(Analysis::new), pairs.replaced());
+        let replaced = pairs.replaced();
         let edit = |before: Id| {
             let symbol = pairs.old.symbol(before);
             let successor = replaced.iter().find(|(old, ..)| *old == before).map(|(_, after, _)| *after);
@@ -40,13 +44,29 @@ impl<'p, 'd> Edits<'p, 'd> {
                     .map(|(id, _)| id)
             };
             let ids = [before, successor.or_else(|| pairs.new.namesake(symbol)).or_else(numbered)?];
-            Some(Edit {
-                ids,
-                outputs: [0, 1].map(|side| sides[side].outputs(ids[side])),
-                is_replaced: successor.is_some(),
-            })
+            Some((ids, successor.is_some()))
         };
-        let all = old_code.iter().filter_map(|(id, _)| edit(*id)).collect();
+        Self::of(
+            pairs,
+            [pairs.old, pairs.new].map(Analysis::new),
+            old_code.iter().filter_map(|(id, _)| edit(*id)),
+            hooks,
+        )
+    }
+
+    /// `changed` has each function on both sides, and whether it is replaced.
+    pub(super) fn of(
+        pairs: &'p Pairs<'p, 'd>,
+        sides: [Analysis<'p, 'd>; 2],
+        changed: impl Iterator<Item = ([Id; 2], bool)>,
+        hooks: [Option<Id>; 4],
+    ) -> Self {
+        let edit = |(ids, is_replaced): ([Id; 2], bool)| Edit {
+            ids,
+            outputs: [0, 1].map(|side| sides[side].outputs(ids[side])),
+            is_replaced,
+        };
+        let (all, replaced) = (changed.map(edit).collect(), pairs.replaced());
         let new = &sides[1];
         let used = |hook: Option<Id>, is_switched: bool| {
             // Before the switch, a call of a replaced function runs its old code, and repairs nothing.
@@ -57,8 +77,15 @@ impl<'p, 'd> Edits<'p, 'd> {
                 new.targets(id).filter(move |target| is_followed && is_current(target))
             })
         };
-        let [prepared, later]: [BTreeSet<_>; 2] = [used(hooks[0], false), used(hooks[1], true)]
-            .map(|all| all.into_iter().map(|id| new.name(id)).collect());
-        Self { pairs, sides, all, hooked: &prepared | &later, prepared }
+        let reached = [used(hooks[0], false), used(hooks[1], true)];
+        let closures = reached
+            .iter()
+            .flatten()
+            .copied()
+            .filter(|id| new.is_function(*id) && !pairs.new.symbol(*id).is_named)
+            .collect();
+        let [prepared, later]: [BTreeSet<_>; 2] =
+            reached.map(|all| all.into_iter().map(|id| new.name(id)).collect());
+        Self { pairs, sides, all, hooked: &prepared | &later, prepared, closures, provided: BTreeSet::new() }
     }
 }

@@ -30,6 +30,18 @@ pub(crate) struct Wait {
     pub(crate) parts: Vec<Range<usize>>,
 }
 
+impl Wait {
+    pub(super) fn merge(&mut self, other: &Self) {
+        if self.parts.is_empty() || other.parts.is_empty() {
+            self.parts.clear();
+        } else {
+            self.parts.extend(
+                other.parts.iter().filter(|part| !self.parts.contains(part)).cloned().collect::<Vec<_>>(),
+            );
+        }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Mixed {
     /// In the old build and in the new one.
@@ -109,12 +121,11 @@ impl Mixed {
                 if !parts.is_empty() {
                     has_caller = true;
                     let why = format!("calls {first} and then {second}, which change together");
-                    let extend = |wait: &mut Wait| {
-                        if !wait.parts.is_empty() {
-                            wait.parts.extend(parts.clone());
-                        }
-                    };
-                    self.awaited[side].entry(*function).and_modify(extend).or_insert(Wait { why, parts });
+                    let wait = Wait { why, parts };
+                    self.awaited[side]
+                        .entry(*function)
+                        .and_modify(|known| known.merge(&wait))
+                        .or_insert(wait);
                 }
             }
         }

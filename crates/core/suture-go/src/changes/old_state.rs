@@ -4,6 +4,7 @@ use suture_delta::go::OldCode;
 use suture_delta::report::AlreadyRun;
 
 use super::edits::{Edit, Edits};
+use super::repairs;
 use crate::analysis::{Analysis, Change, Input, Keeper, Output, Root, Search, Sink, reach};
 use crate::link_map::{Id, Kind};
 use crate::names;
@@ -23,15 +24,59 @@ pub(super) fn find(
     let old = &edits.sides[0];
     let counted: Vec<Id> =
         old_code.iter().filter(|(_, code)| code.closure_size > 0).map(|(id, _)| *id).collect();
-    let mut found: Vec<_> =
-        edits.all.iter().filter_map(|edit| Some((edit.ids[0], why(edits, edit, &counted)?))).collect();
+    let mut found = removed_values(edits, old_code);
     for (variable, _) in overwritten {
         let is_early =
-            |site: &(Id, usize)| old.runs_at(*site).only_once().is_some() && !is_repaired(edits, site.0);
+            |site: &(Id, usize)| old.runs_at(*site).only_once().is_some() && !repairs::repeats(edits, site.0);
         let why = format!("has used {} at startup", old.name(*variable));
         found.extend(old.sites(*variable).into_iter().find(is_early).map(|(function, _)| (function, why)));
     }
-    found.into_iter().map(|(id, why)| AlreadyRun { function: old.name(id).to_owned(), why }).collect()
+    let others = found.into_iter().map(|(id, why)| AlreadyRun { function: old.name(id).to_owned(), why });
+    of_edits(edits, &counted).into_iter().chain(others).collect()
+}
+
+/// The process shows the closures in `counted`.
+pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id]) -> Vec<AlreadyRun> {
+    let name = |edit: &Edit<'_>| edits.sides[0].name(edit.ids[0]).to_owned();
+    edits
+        .all
+        .iter()
+        .filter_map(|edit| Some(AlreadyRun { why: why(edits, edit, counted)?, function: name(edit) }))
+        .collect()
+}
+
+/// The removed functions that removed code has stored as values or in interfaces. A process can't count those.
+fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id, String)> {
+    let (old, pairs) = (&edits.sides[0], edits.pairs);
+    let is_gone = |id: Id| pairs.new.namesake(old.program.symbol(id)).is_none();
+    let is_removed = |id: Id| pairs.left_behind(id) == Some(None);
+    // An old error has no check to skip.
+    let is_table = |id: &Id| {
+        is_gone(*id)
+            && matches!(old.program.symbol(*id).kind, Kind::Itab | Kind::Constant | Kind::Variable)
+            && !old.name(*id).ends_with(",error")
+    };
+    let keeper = |function: Id| {
+        let tables = reach([function], 2, |id| old.users(id).filter(is_table));
+        let is_taker = |user: Id, id: Id| {
+            old.is_function(user) && is_removed(user) && old.receivers(user, id).iter().any(Option::is_some)
+        };
+        let sites = tables.into_iter().flat_map(|id| {
+            let takers = old.users(id).filter(move |user| is_taker(*user, id));
+            takers
+                .flat_map(move |user| old.body(user).steps_with(id).map(|at| (user, at)).collect::<Vec<_>>())
+        });
+        sites.flat_map(|site| Search::keepers_of_address(old, site)).find_map(|keeper| match keeper {
+            Keeper::Variable(id) if is_gone(id) || repairs::changes(edits, old.name(id)) => None,
+            Keeper::Variable(id) | Keeper::Function(id) | Keeper::Pool(id) | Keeper::Callers(id) => Some(id),
+        })
+    };
+    let removed = old_code.iter().filter(|(id, code)| code.closure_size == 0 && is_removed(*id));
+    removed
+        .filter_map(|(id, _)| {
+            Some((*id, format!("is removed, but {} keeps it as a value", old.name(keeper(*id)?))))
+        })
+        .collect()
 }
 
 fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<String> {
@@ -49,18 +94,18 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
         };
         let added: Vec<_> =
             edit.outputs[1].iter().filter(is_added).map(|output| (output, Change::Computed)).collect();
-        let is_live =
-            |keeper: &Keeper| matches!(keeper, Keeper::Variable(id) if edits.pairs.old_of(*id).is_some());
+        let is_live = |keeper: &Keeper| matches!(keeper, Keeper::Variable(id) if edits.pairs.old_of(*id).is_some() || edits.provided.contains(id));
         keepers.extend(
             Search::keepers(new, after, &added).into_iter().filter(is_live).map(|keeper| (new, keeper)),
         );
     }
     let is_kept = !keepers.is_empty();
     keepers.retain(
-        |(side, keeper)| !matches!(keeper, Keeper::Variable(id) if edits.hooked.contains(side.name(*id))),
+        |(side, keeper)| !matches!(keeper, Keeper::Variable(id) if repairs::changes(edits, side.name(*id))),
     );
-    if keepers.is_empty() && (is_kept || is_repaired(edits, before)) {
-        return None;
+    if keepers.is_empty() && (is_kept || repairs::repeats(edits, before)) {
+        let is_open = (is_kept || runs.only_once().is_some()) && repairs::is_partial(edits, edit);
+        return is_open.then(|| "has several new values, and the hooks set only some of them".to_owned());
     }
     // The process shows whether a goroutine is still in its loop.
     let is_loop = || old.is_goroutine(before) && !old.serving(before).is_empty();
@@ -78,30 +123,6 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
     })
 }
 
-/// Whether a hook calls a function again, uses one of its variables, or calls the new function that sets one for it.
-fn is_repaired(edits: &Edits<'_, '_>, function: Id) -> bool {
-    let old = &edits.sides[0];
-    let is_state = |id: &Id| {
-        old.is_variable(*id) && !names::is_standard(old.name(*id)) && !old.type_of(*id).ends_with("Mutex")
-    };
-    let successor = edits.all.iter().filter(|edit| edit.ids[0] == function).map(|edit| edit.ids[1]);
-    let new = &edits.sides[1];
-    let sets_variable = |id| {
-        new.is_function(id)
-            && !names::is_standard(new.name(id))
-            && new
-                .targets(id)
-                .filter(|target| new.is_variable(*target))
-                .any(|variable| new.body(id).steps_with(variable).any(|at| new.modifies((id, at))))
-    };
-    let added = successor
-        .flat_map(|id| new.targets(id))
-        .filter(|id| new.is_variable(*id) || sets_variable(*id))
-        .filter(|id| edits.pairs.old_of(*id).is_none());
-    let known = old.targets(function).filter(is_state).chain([function]).map(|id| old.name(id));
-    known.chain(added.map(|id| new.name(id))).any(|name| edits.hooked.contains(name))
-}
-
 /// The outputs of the old function that the new one may not have made. The process shows the closures in `counted`.
 fn outdated<'e, 'd>(
     old: &Analysis<'_, 'd>,
@@ -117,7 +138,9 @@ fn outdated<'e, 'd>(
             Some(if can_fail { Change::Checked } else { Change::Chosen })
         }
         _ if output.is_among(after) => None,
-        Sink::Argument(..) if after.iter().all(|other| other.sink != output.sink) => None,
+        Sink::Argument(..) | Sink::Indirect(..) if after.iter().all(|other| other.sink != output.sink) => {
+            None
+        }
         Sink::Field(_) if !is_setting(old, function, output) => None,
         _ => Some(Change::Computed),
     };

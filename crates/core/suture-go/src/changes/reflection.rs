@@ -1,7 +1,7 @@
 //! Tells which methods and types reflection can reach. It goes on using the descriptors of the old build.
 
 use super::pairs::Pairs;
-use crate::analysis::Analysis;
+use crate::analysis::{Analysis, reach};
 use crate::arch::Action;
 use crate::descriptor::Method;
 use crate::link_map::{Id, Kind};
@@ -30,29 +30,52 @@ fn is_called(program: &Program<'_, '_>, function: &str) -> bool {
         .is_some_and(|id| program.users(id).iter().any(|user| is_client(program, *user)))
 }
 
-/// Whether the program can find a method by its name or its number, and call it.
-pub(super) fn can_call(program: &Program<'_, '_>, method: &Method<'_>) -> bool {
-    let looks_up = |lookup: &str| {
-        let of_type = program
-            .map
-            .interfaces
-            .iter()
-            .filter(|interface| names::of_type(interface.name) == "reflect.Type");
-        let mut callers = of_type
-            .flat_map(|interface| &interface.methods)
-            .filter(|(name, ..)| *name == lookup)
-            .flat_map(|(.., callers)| callers);
-        callers.any(|id| is_client(program, *id))
-            || ["Value", "(*rtype)"]
-                .iter()
-                .any(|receiver| is_called(program, &format!("reflect.{receiver}.{lookup}")))
-    };
-    String::from_utf8_lossy(method.name).starts_with(char::is_uppercase)
-        && method.signature.and(method.code[0]).is_some()
-        && ["Method", "MethodByName"].into_iter().any(looks_up)
+/// The functions that find a method by its name or its number.
+fn searchers(program: &Program<'_, '_>) -> Vec<Id> {
+    const LOOKUPS: [&str; 2] = ["Method", "MethodByName"];
+    let of_type =
+        program.map.interfaces.iter().filter(|interface| names::of_type(interface.name) == "reflect.Type");
+    let methods =
+        of_type.flat_map(|interface| &interface.methods).filter(|(name, ..)| LOOKUPS.contains(name));
+    let direct = ["Value", "(*rtype)"]
+        .iter()
+        .flat_map(|receiver| LOOKUPS.map(|lookup| format!("reflect.{receiver}.{lookup}")));
+    let direct = direct.filter_map(|name| program.find(&name, false)).flat_map(|id| program.users(id));
+    methods
+        .flat_map(|(.., callers)| callers)
+        .chain(direct)
+        .copied()
+        .filter(|id| is_client(program, *id))
+        .collect()
 }
 
-/// Whether a new method is meant for reflection: no code calls it, or a string has its name.
+/// Whether the program can find a method, and call it.
+pub(super) fn can_call(program: &Program<'_, '_>, method: &Method<'_>) -> bool {
+    String::from_utf8_lossy(method.name).starts_with(char::is_uppercase)
+        && method.signature.and(method.code[0]).is_some()
+        && !searchers(program).is_empty()
+}
+
+/// Whether code looks up the methods of a type itself, or passes the type to a function such as `rpc.Register`.
+pub(super) fn is_searched(program: &Program<'_, '_>, kind: Id) -> bool {
+    /// `rpc.Register` calls `Server.register`, which calls `suitableMethods`.
+    const DEPTH_MAX: usize = 2;
+    let (analysis, searchers) = (Analysis::new(program), searchers(program));
+    let near = reach(searchers.iter().copied(), DEPTH_MAX, |id| {
+        analysis.users(id).filter(|user| analysis.is_function(*user))
+    });
+    let mut users = analysis.users(kind).filter(|user| analysis.is_function(*user));
+    users.any(|user| {
+        let body = analysis.body(user);
+        let mut readers = body.steps_with(kind).flat_map(|at| {
+            body.steps[at].writes.iter().flat_map(|place| body.uses(Some(at), *place)).collect::<Vec<_>>()
+        });
+        searchers.contains(&user)
+            || readers.any(|(at, _)| body.target(at).is_some_and(|callee| near.contains(&callee)))
+    })
+}
+
+/// Whether a new method is meant for reflection: no code calls it, or a string or a template has its name.
 pub(super) fn is_meant_for_it(pairs: &Pairs<'_, '_>, method: &Method<'_>) -> bool {
     let program = pairs.new;
     let Some(function) = method.code[1].or(method.code[0]) else { return false };
@@ -77,10 +100,20 @@ pub(super) fn is_meant_for_it(pairs: &Pairs<'_, '_>, method: &Method<'_>) -> boo
         forms.any(|(id, symbol)| program.users(id).iter().any(is_caller) || is_inlined(symbol.name));
     !is_used && !program.is_wrapper(function)
         || program.symbols().any(|(_, symbol)| {
-            symbol.kind == Kind::Constant
-                && symbol.size as usize == method.name.len()
-                && program.bytes(symbol) == method.name
+            symbol.kind == Kind::Constant && is_named_in(program.bytes(symbol), method.name)
         })
+}
+
+fn is_named_in(text: &[u8], method: &[u8]) -> bool {
+    let selects = |action: &str| {
+        let mut fields = action.split('.').skip(1);
+        fields.any(|field| {
+            field.split(|c: char| !c.is_alphanumeric() && c != '_').next().map(str::as_bytes) == Some(method)
+        })
+    };
+    let mut actions =
+        str::from_utf8(text).unwrap_or_default().split("{{").skip(1).filter_map(|rest| rest.split_once("}}"));
+    text == method || actions.any(|(action, _)| selects(action))
 }
 
 /// The types that new code compares with, and of which reflection may have made its own descriptor in the process.

@@ -7,7 +7,7 @@ use suture_diff::Options;
 use suture_diff::classify::COMPATIBLE;
 
 use super::pairs::Pairs;
-use super::{RESTART, constants, reflection};
+use super::{RESTART, constants, reflection, shadows};
 use crate::bytes::equal_outside;
 use crate::debug::Layout;
 use crate::descriptor::{COUNTS, Descriptor, EQUAL, Method, POINTER};
@@ -81,6 +81,7 @@ pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>, options: &Options) -> Types<'d>
         let message = "new code tests for this type, but reflection in the process may have made another descriptor for it";
         found.unless_compatible(name, RefusalCode::TypeIdentityChanged, message, options);
     }
+    shadows::compare(pairs, options, &mut found);
     found.refusals.sort_by(|a, b| a.symbol.cmp(&b.symbol));
     found
 }
@@ -154,7 +155,13 @@ fn required<'d>(program: &Program<'_, 'd>) -> Required<'d> {
 
 impl<'d> Types<'d> {
     /// For a change that only reflection and type assertions can see. Memory stays safe, so the author may accept it.
-    fn unless_compatible(&mut self, name: &str, code: RefusalCode, message: &str, options: &Options) {
+    pub(super) fn unless_compatible(
+        &mut self,
+        name: &str,
+        code: RefusalCode,
+        message: &str,
+        options: &Options,
+    ) {
         let plain = name.trim_start_matches('*');
         if let Some(reason) = options.compatible_types.get(plain) {
             self.notes.push(format!("type {name}: {message}; {COMPATIBLE}: {reason}"));
@@ -216,7 +223,9 @@ impl<'d> Types<'d> {
                 }
                 (None, ..) => {
                     let is_reflected = |new| {
-                        reflection::can_call(pairs.new, &new) && reflection::is_meant_for_it(pairs, &new)
+                        reflection::can_call(pairs.new, &new)
+                            && (reflection::is_meant_for_it(pairs, &new)
+                                || reflection::is_searched(pairs.old, old_type))
                     };
                     if is_required {
                         unseen(

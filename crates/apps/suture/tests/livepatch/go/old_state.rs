@@ -75,7 +75,7 @@ fn results_that_live_on(version: &str) {
         "main.prepare runs only once, under a sync.Once",
         "main.reload makes values that main.denied keeps",
         "main.route runs only at startup",
-        "main.setUp.func1 makes values that main.setUp keeps",
+        "main.setUp.func1 makes values that main.standard keeps",
     ];
     assert_eq!(listed(&built, "already_run", &["function", "why"]), expected, "{version}");
     let waived = pair.try_diff(&["--data=main.setUp.func1=keep"]);
@@ -150,7 +150,7 @@ fn a_new_variable_needs_a_value() {
     unset_variables(INSTALLED);
 }
 
-/// The limits and the method `Helper` are harmless.
+/// The limits are harmless. Any input may name the method `Helper`.
 const REFLECTED: &str = r#"package main
 import ("os"; "reflect")
 const ( «|nobody = iota;» admin «= iota|»; guest )
@@ -173,6 +173,7 @@ fn reflection_and_constants(version: &str) {
     let all = listed(&changed(version, REFLECTED, "").1, "refusals", &["symbol", "message"]);
     let expected = [
         "*main.api its method Drop is gone",
+        "*main.api its method Helper is new",
         "*main.api its method Set has another signature",
         "*main.api its method Validate is new",
         "main.admin main.admin has another value",

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 
+use super::blocks::Block;
 use super::{branch, instructions};
 
 /// A place in which a function keeps a value.
@@ -27,6 +28,15 @@ pub(crate) const PASSED: [Place; 9] = [
     Place::Register(Register::R10),
     Place::Register(Register::R11),
 ];
+/// The first registers of floating-point parameters and results.
+pub(crate) const FLOATS: [Place; 4] = [
+    Place::Register(Register::ZMM0),
+    Place::Register(Register::ZMM1),
+    Place::Register(Register::ZMM2),
+    Place::Register(Register::ZMM3),
+];
+/// The register with the function value during a call of it.
+pub(crate) const CLOSURE: Place = Place::Register(Register::RDX);
 /// The only register that a write barrier changes.
 pub(crate) const BARRIER_BUFFER: Place = PASSED[8];
 
@@ -58,32 +68,101 @@ pub(crate) struct Operation {
     pub(crate) pointer: Option<(Place, u64)>,
     /// Its immediate operand, or 0.
     pub(crate) number: u64,
+    /// The offset in the frame whose address it takes.
+    pub(crate) address: Option<u64>,
+    /// How far it moves a block within the frame.
+    shift: Option<u64>,
     pub(crate) jump: Option<usize>,
     pub(crate) falls_through: bool,
 }
 
-pub(crate) fn operations(code: &[u8]) -> Vec<Operation> {
+impl Place {
+    /// The slot of the word that has this one.
+    pub(crate) fn word(self) -> Self {
+        if let Self::Slot(offset) = self { Self::Slot(offset & !7) } else { self }
+    }
+
+    /// The same slot, counted from a stack pointer that is lower by `distance`.
+    pub(crate) fn shifted(self, distance: u64) -> Self {
+        if let Self::Slot(offset) = self { Self::Slot(offset.wrapping_add(distance)) } else { self }
+    }
+}
+
+impl Operation {
+    /// The places to which a copy moves the value in one place.
+    pub(crate) fn copies_of(&self, from: Place) -> impl Iterator<Item = Place> {
+        let word = self.shift.map(|shift| from.shifted(shift).word());
+        self.writes.iter().copied().filter(move |to| word.is_none_or(|word| word == to.word()))
+    }
+
+    /// The reverse of [`Self::copies_of`].
+    pub(crate) fn sources_of(&self, to: Place) -> impl Iterator<Item = Place> {
+        let word = self.shift.map(|shift| to.shifted(shift.wrapping_neg()).word());
+        self.reads.iter().copied().filter(move |from| word.is_none_or(|word| word == from.word()))
+    }
+}
+
+/// The words of an object in the frame. Beyond the limit, an object is a buffer.
+pub(crate) fn slots(start: u64, len: u64) -> impl Iterator<Item = Place> {
+    const LEN_MAX: u64 = 4096;
+    (0..len.min(LEN_MAX)).step_by(8).map(move |offset| Place::Slot(start.wrapping_add(offset)))
+}
+
+/// For the bytes of an instruction that calls `duffcopy`, `duff` gives the offset in that function.
+pub(crate) fn operations(code: &[u8], duff: impl Fn(Range<usize>) -> Option<i64>) -> Vec<Operation> {
     let mut factory = InstructionInfoFactory::new();
-    let all = instructions(code, 0).filter(|instruction| instruction.mnemonic() != Mnemonic::Nop);
+    let all: Vec<_> =
+        instructions(code, 0).filter(|instruction| instruction.mnemonic() != Mnemonic::Nop).collect();
     // The registers that point into the frame, as they do while a struct is copied.
-    let mut in_frame: Vec<(Register, u64)> = Vec::new();
-    let reduce = |mut instruction: Instruction| {
+    let (mut in_frame, mut steps, mut at) = (Vec::<(Register, u64)>::new(), Vec::new(), 0);
+    while let Some(mut instruction) = all.get(at).copied() {
+        let start_of =
+            |wanted| in_frame.iter().find(|(register, _)| *register == wanted).map(|(_, start)| *start);
         if instruction.mnemonic() == Mnemonic::Movups
-            && let Some((_, start)) =
-                in_frame.iter().find(|(register, _)| *register == instruction.memory_base())
+            && let Some(start) = start_of(instruction.memory_base())
         {
             instruction.set_memory_base(Register::RSP);
             instruction.set_memory_displacement64(start.wrapping_add(instruction.memory_displacement64()));
         }
-        let step = operation(&instruction, &mut factory);
-        let goes_on = instruction.flow_control() == FlowControl::Next;
-        in_frame.retain(|(register, _)| goes_on && !step.writes.contains(&Place::Register(*register)));
-        if step.action == Action::FrameAddress {
-            in_frame.push((instruction.op0_register(), instruction.memory_displacement64()));
+        let mut step = operation(&instruction, &mut factory);
+        let called = if instruction.mnemonic() == Mnemonic::Call { duff(step.bytes.clone()) } else { None };
+        if let Some(block) = Block::at(&all, at, called) {
+            at += block.instructions;
+            step.bytes.end = all[at - 1].next_ip() as usize;
+            step.copy(block, [block.from, block.to].map(start_of));
+            in_frame.retain(|(register, _)| [block.from, block.to].contains(register));
+            for (_, start) in &mut in_frame {
+                *start = start.wrapping_add(block.len);
+            }
+        } else {
+            at += 1;
+            if instruction.mnemonic() == Mnemonic::Mov && instruction.op0_kind() == OpKind::Register {
+                let from = instruction.op1_register();
+                step.address = if from == Register::RSP { Some(0) } else { start_of(from) };
+            }
+            let goes_on = instruction.flow_control() == FlowControl::Next;
+            in_frame.retain(|(register, _)| goes_on && !step.writes.contains(&Place::Register(*register)));
+            in_frame.extend(step.address.map(|start| (instruction.op0_register(), start)));
         }
-        step
-    };
-    all.map(reduce).collect()
+        steps.push(step);
+    }
+    steps
+}
+
+impl Operation {
+    /// Becomes the copy of a block, whose source and destination may be at known offsets in the frame.
+    fn copy(&mut self, block: Block, [from, to]: [Option<u64>; 2]) {
+        let words =
+            |start: Option<u64>| start.into_iter().flat_map(|start| slots(start, block.len)).collect();
+        (self.reads, self.writes, self.number, self.falls_through) = (words(from), words(to), 0, true);
+        self.shift = from.zip(to).map(|(from, to)| to.wrapping_sub(from));
+        (self.action, self.pointer) = match (from, to) {
+            (Some(_), Some(_)) => (Action::Copy, None),
+            (None, Some(_)) => (Action::Load, place(block.from).map(|base| (base, 0))),
+            (_, None) => (Action::Store, place(block.to).map(|base| (base, 0))),
+        };
+        self.reads.extend(place(block.from).filter(|_| from.or(to).is_none()));
+    }
 }
 
 /// The stack pointer, the goroutine and the zero register hold no values of the program.
@@ -157,6 +236,8 @@ fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) ->
         writes,
         pointer,
         number,
+        address: (action == Action::FrameAddress).then(|| instruction.memory_displacement64()),
+        shift: None,
         jump: branch(instruction).filter(|_| action != Action::Call).map(|to| to as usize),
         falls_through: action == Action::Call
             || matches!(flow, FlowControl::Next | FlowControl::ConditionalBranch),

@@ -1,0 +1,209 @@
+//! Results of old code that reach lasting state on indirect ways, and fixes that only some builds show.
+
+use super::refused::listed;
+use super::{DEBIAN, INSTALLED, build_side, changed, shell};
+use crate::support::finish;
+
+/// Each function `by…` has made a value that lives on. The functions `passing…` take the same ways, and their values don't.
+const FLOWS: &str = r#"package main
+import ("bufio"; "os"; «|"example.org/own/hook"»)
+type limits struct{ most int }
+type large struct{ name string; sizes [40]int; strict bool; tries int32; most int }
+type source interface{ most() int }
+type sink interface{ put(int) }
+type local struct{ n int }
+type fleeting struct{ n int }
+type meter interface{ most() int; unit() }
+type printer interface{ put(int); flush() }
+type server struct{ make, peek func() int; save, show func(int); updates, events chan int; config large }
+var s = &server{updates: make(chan int, 1), events: make(chan int, 1)}
+var from, to, gauge, out = source(&local{}), sink(&local{}), meter(&fleeting{}), printer(&fleeting{})
+var free, jobs, quit = make(chan *limits, 1), make(chan limits, 1), make(chan bool)
+var returned, passed, made, saved, sent, selected, far, deep, third, fourth int
+var tries int32
+var rate float64
+var copied, argument large
+var handler, fallback func() int
+«|func init() { hook.PostApply(func() error { current.a = 21; println(third); fourth = 24; return nil }) }»
+func (l *local) most() int { return byInterfaceResult() }
+func (l *local) put(n int) { passed = n }
+func (f *fleeting) most() int { return passingInterfaceResult() }
+func (f *fleeting) put(n int) { println(n) }
+func (f *fleeting) unit() {}
+func (f *fleeting) flush() {}
+func byInterfaceResult() int { return «1|2» }
+func byInterfaceArgument() { to.put(«1|2») }
+func passingInterfaceResult() int { return «1|2» }
+func passingInterfaceArgument() { out.put(«1|2») }
+func byFieldResult() int { return «1|2» }
+func byFieldArgument() { s.save(«1|2») }
+func passingFieldResult() int { return «1|2» }
+func passingFieldArgument() { s.show(«1|2») }
+func (s *server) install(make func() int) { s.make, s.peek, s.save, s.show = make, passingFieldResult, func(n int) { saved = n }, func(n int) { println(n) } }
+func byChannel(n int) { s.updates <- n + «10|20» }
+func bySelect(n int) { select { case jobs <- limits{n + «10|20»}: case <-quit: } }
+func byFreeList() { free <- &limits{«1|2»} }
+func passingChannel(n int) { s.events <- n + «10|20» }
+func (s *server) receive() { sent = <-s.updates; select { case job := <-jobs: selected = job.most; case n := <-s.events: println(n) } }
+func reuse() { select { case l := <-free: println(l.most); default: } }
+func byLargeResult(n int) large { return large{name: "a", most: n + «10|20»} }
+func bySmallField(n int32) large { return large{strict: true, tries: n + «10|20»} }
+func byLargeArgument(n int) { keep(large{most: n + «10|20»}) }
+func passingLarge(n int) large { return large{name: os.Args[0], most: n + «10|20»} }
+func keep(l large) { argument = l }
+func relay(n int) large { l := byLargeResult(n); l.name = "b"; return l }
+func byFloat() float64 { return «1.5|2.5» }
+func byFarResult(n int) int { return n + «10|20» }
+func up1(n int) int { return byFarResult(n) }
+func up2(n int) int { return up1(n) }
+func up3(n int) int { return up2(n) }
+func up4(n int) int { return up3(n) }
+func up5(n int) int { return up4(n) }
+func up6(n int) int { return up5(n) }
+func byFarArgument() { down1(«1|2») }
+func down1(n int) { down2(n) }
+func down2(n int) { down3(n) }
+func down3(n int) { deep = n }
+«func byRemoval() int { return 1 }
+func enrol() { handler = byRemoval; fallback = func() int { return 2 } }|»
+func connect() { «enrol()|println()» }
+func byHalfRepair() { current = &struct{ a, b int }{«11, 12|21, 22»} }
+var current *struct{ a, b int }
+func byReadingHook() { third = «13|23» }
+func passingRepaired() { fourth = «14|24» }
+func answer(n int) {
+	returned, made, far, rate = from.most(), s.make(), up6(n), byFloat()
+	println(gauge.most(), s.peek(), handler(), fallback())
+	byInterfaceArgument(); passingInterfaceArgument(); byFieldArgument(); passingFieldArgument()
+	byChannel(n); bySelect(n); byFreeList(); passingChannel(n); s.receive(); reuse()
+	byLargeArgument(n); byFarArgument(); connect(); byHalfRepair(); byReadingHook(); passingRepaired(); copies(n)
+}
+func copies(n int) { s.config = relay(n); tries = bySmallField(int32(n)).tries; l := passingLarge(n); copied.name = l.name; println(l.most) }
+func main() { s.install(byFieldResult); for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { answer(len(lines.Text())) } }
+"#;
+
+fn flows(version: &str) {
+    let expected = [
+        "main.byChannel makes values that main.sent keeps",
+        "main.byFarArgument makes values that main.deep keeps",
+        "main.byFarResult makes values that main.far keeps",
+        "main.byFieldArgument makes values that main.saved keeps",
+        "main.byFieldResult makes values that main.made keeps",
+        "main.byFloat makes values that main.rate keeps",
+        "main.byFreeList makes values that main.reuse keeps",
+        "main.byHalfRepair has several new values, and the hooks set only some of them",
+        "main.byInterfaceArgument makes values that main.passed keeps",
+        "main.byInterfaceResult makes values that main.returned keeps",
+        "main.byLargeArgument makes values that main.argument keeps",
+        "main.byLargeResult makes values that main.s keeps",
+        "main.byReadingHook makes values that main.third keeps",
+        "main.byRemoval is removed, but main.handler keeps it as a value",
+        "main.bySelect makes values that main.selected keeps",
+        "main.bySmallField makes values that main.tries keeps",
+        "main.enrol.func1 is removed, but main.fallback keeps it as a value",
+    ];
+    let (_, built) = changed(version, FLOWS, "");
+    assert_eq!(listed(&built, "already_run", &["function", "why"]), expected, "{version}");
+}
+
+#[test]
+fn old_results_are_followed_through_interfaces_fields_channels_and_copies() {
+    flows(INSTALLED);
+}
+
+#[test]
+fn deep_old_results_are_followed_in_the_oldest_go() {
+    flows(DEBIAN);
+}
+
+/// `clamp`, `extended` and the shadow field of `conn` are harmless.
+const MEANINGS: &str = r#"package main
+import ("os"; "reflect"; «|"example.org/own/shadow"»)
+type peer struct{ n, m int }
+type conn struct{ n, m int }
+«|var tries shadow.Field[peer, int]; var resets shadow.Field[conn, int]»
+var roles, state, most = map[string]int{}, 0, 0
+const page = "{{if .Allowed}}yes{{end}}"
+type view struct{ n int }
+«|func (v *view) Allowed() bool { return v.n > 0 }
+func (v *view) Helper() bool { return v.n > 1 }»
+var shown any = &view{}
+func login(name string) bool {
+	const ( nobody = iota; «|banned;» admin; guest )
+	if name == "root" { roles[name] = admin } else if len(name) > 5 { roles[name] = guest }
+	return roles[name] == admin
+}
+func extended(n int) bool { const ( open = 1; closed = 2; «|broken = 3» ); if n > 9 { state = open }; if n < 0 { state = closed }; «|if n == 5 { state = broken };» return state == closed }
+func clamp() { if most > «10|20» { most = «10|20» } }
+func clone(p peer) *peer { return &p }
+func serve(p *peer, c *conn, v *view) { println(clone(*p), c«|, tries.Of(p), resets.Of(c), v.Allowed(), v.Helper()») }
+func render(text string, data any) { reflect.ValueOf(data).MethodByName(text).Call(nil) }
+func answer() { login(os.Args[1]); extended(most); clamp(); serve(&peer{}, &conn{}, &view{}); render(page, shown) }
+func main() { for { answer() } }
+"#;
+
+#[test]
+fn copies_templates_and_local_constants_keep_their_meaning() {
+    let (pair, built) = changed(INSTALLED, MEANINGS, "");
+    let expected = [
+        "*main.view its method Allowed is new, but reflection in the process won't find it",
+        "main.peer it has a shadow field, whose value would be lost where main.clone copies it",
+    ];
+    assert_eq!(listed(&built, "refusals", &["symbol", "message"]), expected);
+    let accepted = ["--type=main.view=compatible:unused", "--type=main.peer=compatible:unused"];
+    assert_eq!(
+        listed(&pair.try_diff(&accepted), "refusals", &["code", "symbol"]),
+        ["type-layout-changed main.login"]
+    );
+    assert_eq!(pair.try_diff(&[&accepted[..], &["--data=main.login=keep"]].concat()).exit, Some(0));
+}
+
+const LINKED: &str = r#"mkdir a; cd a; printf 'module example.org/own\ngo 1.19\n' > go.mod; echo 1 > release
+printf %s 'package main; var key, version string
+//go:noinline
+func answer() { println(key, version, 1) }
+func main() { for { answer() } }' > main.go
+cd ..; cp -r a b; sed -i s/1/2/ b/main.go b/release; diff -ru a b > fix || true
+exec "$SUTURE" --json build --source a --patch fix --artifact own --keep . -o own.delta \
+    --run 'n=$(cat release); go build -trimpath -ldflags "-X main.key=$n -X main.version=$n"'"#;
+
+#[test]
+fn a_string_that_the_linker_sets_has_to_keep_its_value_unless_it_describes_the_build() {
+    let here = tempfile::tempdir().unwrap();
+    let built = finish(&mut shell(here.path(), INSTALLED, LINKED));
+    assert_eq!(listed(&built, "refusals", &["code", "symbol"]), ["initialiser-changed main.key"]);
+    assert!(built.json["notes"].to_string().contains("main.version keeps the value"), "{built:?}");
+}
+
+/// Neither the old build nor the second fix alone shows what the first fix has left in the process.
+const STACKED: &str = r#"package main
+import ("bufio"; "os"; «|"example.org/own/hook"»)
+«|var limit, depth int
+func init() { hook.PostApply(func() error { load(); return nil }) }
+func fill() { limit = LIMIT }»
+func load() { println(); «|depth = DEPTH» }
+func store(n int) { «|if n > 100 { return };|» println(n«|, limit, depth») }
+func handle(n int) { println(); «||if n > 100 { return };» store(n) }
+func open() { println(); «|fill()» }
+func reply() int { return «1|2|3» }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { load(); open(); handle(len(lines.Text())); println(reply()) } }
+"#;
+
+#[test]
+fn a_second_fix_is_compared_with_its_base_patch() {
+    let source = |number: &str| STACKED.replace("LIMIT", number).replace("DEPTH", number);
+    let (pair, first) = changed(INSTALLED, &source("10"), "--data main.limit=keep --data main.depth=keep");
+    assert_eq!((first.exit, first.json.get("already_run")), (Some(0), None), "{first:?}");
+    let second = build_side(pair.directory(), INSTALLED, (&source("20"), 2), "--base own.delta -o 2.delta");
+    assert_eq!(
+        listed(&second, "already_run", &["function", "why"]),
+        ["main.fill makes values that main.limit keeps", "main.load makes values that main.depth keeps"]
+    );
+    let inspected =
+        finish(pair.suture().current_dir(pair.directory()).args(["--json", "inspect", "2.delta"]));
+    let awaited = inspected.json["meta"]["go"]["awaited"].as_array().unwrap();
+    assert!(
+        awaited.iter().any(|frame| frame["name"] == "main.handle" && frame["is_old"] == true),
+        "{awaited:?}"
+    );
+}

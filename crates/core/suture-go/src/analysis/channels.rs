@@ -1,0 +1,116 @@
+//! Matches the sends to a channel with the places that receive from it.
+
+use super::body::Origin;
+use super::fields::Source;
+use super::{Analysis, Body};
+use crate::arch::{self, Action, PASSED, Place};
+use crate::link_map::Id;
+use crate::names;
+
+const SELECT: &str = "runtime.selectgo";
+/// The runtime's function for a `select` with one receive and a default.
+const POLL: &str = "runtime.selectnbrecv";
+const RECEIVERS: [&str; 4] = ["runtime.chanrecv1", "runtime.chanrecv2", POLL, SELECT];
+
+/// A send or a receive.
+struct Transfer {
+    channel: Vec<Origin>,
+    /// The offset of the element, if it is in the frame.
+    element: Option<u64>,
+}
+
+/// A place where a function has received a value.
+pub(super) struct Received {
+    pub(super) function: Id,
+    pub(super) at: usize,
+    pub(super) place: Place,
+    /// Whether it only takes what the channel already holds, as the user of a free list does.
+    pub(super) is_polled: bool,
+}
+
+fn transfers(body: &Body<'_>, call: usize) -> Vec<Transfer> {
+    let address =
+        |at, place| body.origins(at, place).into_iter().find_map(|(from, _)| body.steps[from?].address);
+    let transfer =
+        |channel, element| Transfer { channel: body.origins(call, channel), element: address(call, element) };
+    match body.callee(call) {
+        POLL => vec![transfer(PASSED[1], PASSED[0])],
+        // Its first argument is an array with the channel and the address of the element of each case.
+        SELECT => {
+            let count = |place| {
+                let origins = body.origins(call, place).into_iter();
+                origins.filter_map(|(from, _)| Some(body.steps[from?].number)).max().unwrap_or(0)
+            };
+            let len = count(PASSED[3]).saturating_add(count(PASSED[4])).saturating_mul(16);
+            let words: Vec<_> =
+                address(call, PASSED[0]).into_iter().flat_map(|start| arch::slots(start, len)).collect();
+            words.as_chunks().0.iter().map(|[channel, element]| transfer(*channel, *element)).collect()
+        }
+        _ => vec![transfer(PASSED[0], PASSED[1])],
+    }
+}
+
+impl<'p> Analysis<'p, '_> {
+    fn channel(&self, function: Id, transfer: &Transfer) -> Option<(Source<'p>, &'p str)> {
+        let source = transfer.channel.iter().find_map(|from| self.source(function, *from))?;
+        let element =
+            ["chan<- ", "<-chan ", "chan "].iter().find_map(|start| source.kind.strip_prefix(start))?;
+        Some((source, element))
+    }
+
+    /// Where the value arrives that a call sends from a place.
+    pub(super) fn receivers_of(&self, function: Id, call: usize, place: Place) -> Vec<Received> {
+        let body = self.body(function);
+        let sent = transfers(&body, call).into_iter().find_map(|transfer| {
+            let (source, element) = self.channel(function, &transfer)?;
+            let size = self.program.facts.size(element);
+            let (start, len) = match place {
+                Place::Slot(slot) => {
+                    (slot.checked_sub(transfer.element?).filter(|offset| *offset < size)?, 1)
+                }
+                _ if place == PASSED[1] && body.callee(call) != SELECT => (0, size),
+                _ => return None,
+            };
+            Some((source.holder, element, start, len))
+        });
+        let Some((holder, element, start, len)) = sent else { return Vec::new() };
+        // Channels of the language's own types are everywhere, so only their variables and fields identify them.
+        let is_declared =
+            element.contains('.') && !names::is_standard(element.trim_start_matches(['*', '[', ']']));
+        let packages = [
+            names::package(self.name(function)),
+            names::package(element.trim_start_matches(['*', '[', ']'])),
+        ];
+        let is_near = |user: &Id| {
+            self.is_function(*user)
+                && (packages.contains(&names::package(self.name(*user)))
+                    || holder.is_some_and(|own| own.is_near(self, *user)))
+        };
+        let mut found = Vec::new();
+        for runtime in RECEIVERS.iter().filter_map(|name| self.program.find(name, false)) {
+            for user in self.users(runtime).filter(is_near) {
+                let body = self.body(user);
+                for at in body.steps_with(runtime).filter(|at| body.steps[*at].action == Action::Call) {
+                    for transfer in transfers(&body, at) {
+                        let is_same = self.channel(user, &transfer).is_some_and(|(source, kind)| {
+                            kind == element
+                                && holder
+                                    .zip(source.holder)
+                                    .map_or(is_declared, |(ours, theirs)| ours == theirs)
+                        });
+                        let first =
+                            transfer.element.filter(|_| is_same).map(|first| first.wrapping_add(start));
+                        let places = first.into_iter().flat_map(|first| arch::slots(first, len));
+                        found.extend(places.map(|place| Received {
+                            function: user,
+                            at,
+                            place,
+                            is_polled: body.callee(at) == POLL,
+                        }));
+                    }
+                }
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,277 @@
+//! Matches the calls through interfaces and function values with the functions that they reach.
+//!
+//! Most of the standard library's interfaces would lead everywhere, and are left out.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::rc::Rc;
+
+use super::Analysis;
+use super::body::Origin;
+use super::fields::Holder;
+use crate::arch::{self, Action, CLOSURE, PASSED};
+use crate::descriptor::{Descriptor, ITAB_METHODS};
+use crate::link_map::{Id, Interface, Kind};
+use crate::names;
+
+/// A function, and one of its steps.
+type Site = (Id, usize);
+type Sites = Rc<BTreeSet<Site>>;
+/// The code of the method with one name, for each type that has it.
+type Methods = HashMap<Id, Option<Id>>;
+
+/// The tables that most comparisons never need.
+#[derive(Default)]
+pub(super) struct Dispatch<'d> {
+    /// The itabs of each interface.
+    itabs: OnceCell<HashMap<&'d str, Vec<Id>>>,
+    methods: OnceCell<HashMap<&'d [u8], Methods>>,
+    packages: OnceCell<HashMap<&'d str, Vec<Id>>>,
+    value_calls: RefCell<HashMap<(Id, bool), Sites>>,
+}
+
+fn is_followed(interface: &Interface<'_>) -> bool {
+    let name = names::of_type(interface.name);
+    !names::is_standard(name) && !name.starts_with("interface {") || name == "net.Listener"
+}
+
+impl<'p, 'd> Analysis<'p, 'd> {
+    pub(super) fn functions_of(&self, package: &str) -> &[Id] {
+        let all = self.dispatch.packages.get_or_init(|| {
+            let mut all = HashMap::<_, Vec<_>>::new();
+            for (id, symbol) in self.program.symbols().filter(|(_, symbol)| symbol.kind == Kind::Function) {
+                all.entry(names::package(symbol.name)).or_default().push(id);
+            }
+            all
+        });
+        all.get(package).map_or(&[], Vec::as_slice)
+    }
+
+    /// The code of one method of an interface, for each type that is converted to the interface or can pass an assertion.
+    fn implementations(&self, interface: &Interface<'d>, index: usize) -> Vec<Id> {
+        let program = self.program;
+        let of_kind =
+            |kind| program.symbols().filter(move |(_, symbol)| symbol.kind == kind).map(|(id, _)| id);
+        let itabs = self.dispatch.itabs.get_or_init(|| {
+            let mut all = HashMap::<_, Vec<_>>::new();
+            for id in of_kind(Kind::Itab) {
+                all.entry(Descriptor::of(program, id).target(0).map_or("", |own| self.name(own)))
+                    .or_default()
+                    .push(id);
+            }
+            all
+        });
+        let itabs = itabs.get(interface.name).into_iter().flatten();
+        let mut found: Vec<_> = itabs
+            .filter_map(|itab| Descriptor::of(program, *itab).target(ITAB_METHODS + 8 * index))
+            .collect();
+        let mut users = program.find(interface.name, false).into_iter().flat_map(|id| program.users(id));
+        if users.any(|user| !matches!(program.symbol(*user).kind, Kind::Type | Kind::Itab)) {
+            let methods = self.dispatch.methods.get_or_init(|| {
+                let mut all = HashMap::<_, HashMap<_, _>>::new();
+                for id in of_kind(Kind::Type) {
+                    for method in Descriptor::of(program, id).methods() {
+                        all.entry(method.name).or_default().insert(id, method.code[0]);
+                    }
+                }
+                all
+            });
+            let with = |name: &'d str| methods.get(name.as_bytes());
+            let has_all = |id| {
+                interface
+                    .methods
+                    .iter()
+                    .all(|(name, ..)| with(name).is_some_and(|types| types.contains_key(id)))
+            };
+            let types = with(interface.methods[index].0).into_iter().flatten();
+            found.extend(types.filter(|(id, _)| has_all(*id)).filter_map(|(_, code)| *code));
+        }
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+
+    /// Whether a step calls one method of an interface. Interfaces share offsets, so a known type has to agree.
+    fn calls_method(&self, (function, at): Site, interface: &Interface<'d>, index: usize) -> bool {
+        let body = self.body(function);
+        body.table_load(at).is_some_and(|(load, table, offset)| {
+            let mut sources =
+                body.origins(load, table).into_iter().filter_map(|from| self.source(function, from));
+            let is_other = |kind| {
+                let mut all = self.program.map.interfaces.iter();
+                kind != names::of_type(interface.name) && all.any(|other| names::of_type(other.name) == kind)
+            };
+            offset == (ITAB_METHODS + 8 * index) as u64 && !sources.any(|source| is_other(source.kind))
+        })
+    }
+
+    /// Each method of an interface, with its index and its callers.
+    fn interface_methods(&self) -> impl Iterator<Item = (&'p Interface<'d>, usize, &'d str, &'p [Id])> {
+        let all = self.program.map.interfaces.iter().flat_map(|interface| {
+            let methods = interface.methods.iter().enumerate();
+            methods.map(move |(index, (name, _, callers))| (interface, index, *name, &callers[..]))
+        });
+        all.filter(|(.., callers)| !callers.is_empty())
+    }
+
+    /// The calls of a method through interfaces.
+    pub(super) fn interface_calls(&self, method: Id) -> Vec<Site> {
+        let (own, mut found) = (self.name(method).rsplit('.').next().unwrap_or_default(), Vec::new());
+        for (interface, index, name, callers) in self.interface_methods() {
+            if name == own
+                && is_followed(interface)
+                && self.implementations(interface, index).contains(&method)
+            {
+                for caller in callers {
+                    let body = self.body(*caller);
+                    let calls = body.calls().map(|at| (*caller, at));
+                    found.extend(calls.filter(|site| self.calls_method(*site, interface, index)));
+                }
+            }
+        }
+        found
+    }
+
+    /// The functions that an indirect call may reach.
+    pub(super) fn callees(&self, site @ (function, at): Site) -> Vec<Id> {
+        let (body, mut found) = (self.body(function), Vec::new());
+        // The standard library calls back from everywhere.
+        if names::is_standard(self.name(function)) {
+            return found;
+        }
+        if !body.calls_value(at) {
+            for (interface, index, _, callers) in self.interface_methods() {
+                if callers.contains(&function)
+                    && is_followed(interface)
+                    && self.calls_method(site, interface, index)
+                {
+                    found.extend(self.implementations(interface, index));
+                }
+            }
+            return found;
+        }
+        for source in body.origins(at, CLOSURE).into_iter().filter_map(|from| self.source(function, from)) {
+            let is_candidate = |id: &Id| {
+                let signature = self.program.facts.signature(self.program.symbol(*id).address);
+                let kinds: Vec<_> =
+                    signature.iter().filter(|own| !own.is_result).map(|own| own.kind).collect();
+                // The debug information has no parameters for a function type with a name.
+                source.kind.split_once("func(").is_none_or(|(_, rest)| {
+                    rest.replace("...", "[]")
+                        .strip_prefix(&kinds.join(", "))
+                        .is_some_and(|end| end.starts_with(')'))
+                })
+            };
+            let is_value = |id: &Id| {
+                self.users(*id).any(|user| {
+                    !self.is_function(user) || self.receivers(user, *id).iter().any(Option::is_some)
+                })
+            };
+            let packages = BTreeSet::from([names::package(self.name(function)), "main"]);
+            let all = packages.into_iter().flat_map(|package| self.functions_of(package)).copied();
+            let all = all.filter(is_candidate).filter(is_value);
+            found.extend(all.filter(|id| self.value_calls(*id, true).contains(&site)));
+        }
+        found
+    }
+
+    /// The calls of a function through its value, which may pass through parameters, results and variables.
+    ///
+    /// Finding those through fields means decoding whole packages.
+    pub(super) fn value_calls(&self, function: Id, has_fields: bool) -> Sites {
+        let mut known = self.dispatch.value_calls.borrow_mut();
+        Rc::clone(
+            known
+                .entry((function, has_fields))
+                .or_insert_with(|| Rc::new(self.find_value_calls(function, has_fields))),
+        )
+    }
+
+    fn find_value_calls(&self, function: Id, has_fields: bool) -> BTreeSet<Site> {
+        let (mut found, mut seen, mut open) = (BTreeSet::new(), HashSet::new(), Vec::<(Id, Origin)>::new());
+        let is_data = |id: &Id| matches!(self.program.symbol(*id).kind, Kind::Variable | Kind::Constant);
+        let tables = super::reach([function], 3, |id| self.users(id).filter(is_data));
+        let mut holders: BTreeSet<_> =
+            tables.into_iter().filter(|id| self.is_variable(*id)).map(Holder::Variable).collect();
+        let mut packages = BTreeSet::new();
+        let is_taker = |user: &Id| {
+            self.is_function(*user) && self.receivers(*user, function).iter().any(Option::is_some)
+        };
+        for user in self.users(function).filter(is_taker) {
+            let body = self.body(user);
+            for at in body.steps_with(function).filter(|at| body.steps[*at].action != Action::Call) {
+                open.extend(body.steps[at].writes.iter().map(|place| (user, (Some(at), *place))));
+            }
+        }
+        while let Some((user, value @ (origin, place))) = open.pop() {
+            if !seen.insert((user, value)) {
+                continue;
+            }
+            let body = self.body(user);
+            packages.insert(names::package(self.name(user)));
+            let is_called = |at: &usize| body.calls_value(*at) && body.origins(*at, CLOSURE).contains(&value);
+            found.extend(body.calls().filter(is_called).map(|at| (user, at)));
+            let is_code = origin.is_some_and(|at| body.target(at) == Some(function));
+            for (at, place) in body.uses(origin, place) {
+                let step = &body.steps[at];
+                match (step.action, body.target(at), step.pointer) {
+                    (Action::Store, ..) if !step.reads.contains(&place) => {}
+                    (Action::Store, Some(variable), _) => holders.extend([Holder::Variable(variable)]),
+                    (Action::Store, _, Some((base, offset))) => {
+                        let owners = body.origins(at, base);
+                        match self.field(user, at).filter(|field| !field.owner.contains("struct { F uintptr"))
+                        {
+                            Some(field) => holders.extend([Holder::Field(field)]),
+                            // The object that begins with the address of the code is the closure.
+                            None if is_code
+                                && offset == 0
+                                && owners
+                                    .iter()
+                                    .any(|(from, _)| from.is_some_and(|from| body.allocates(from))) =>
+                            {
+                                open.extend(owners.into_iter().map(|owner| (user, owner)));
+                            }
+                            None => holders.extend(
+                                owners.into_iter().filter_map(|owner| self.source(user, owner)?.holder),
+                            ),
+                        }
+                    }
+                    (Action::Call, Some(callee), _) if !names::is_standard(self.name(callee)) => {
+                        open.push((callee, (None, self.body(callee).inside(place))));
+                    }
+                    (Action::Return, ..) if PASSED.contains(&place) => {
+                        open.extend(
+                            self.sites(user).into_iter().map(|(caller, call)| (caller, (Some(call), place))),
+                        );
+                    }
+                    _ => {}
+                }
+            }
+        }
+        for holder in holders.into_iter().filter(|holder| has_fields || matches!(holder, Holder::Variable(_)))
+        {
+            let readers: BTreeSet<Id> = match holder {
+                Holder::Variable(id) => self.users(id).filter(|user| self.is_function(*user)).collect(),
+                Holder::Field(field) => {
+                    let all = packages.iter().copied().chain([names::package(field.owner)]);
+                    all.flat_map(|package| self.functions_of(package)).copied().collect()
+                }
+            };
+            for reader in readers
+                .into_iter()
+                .filter(|id| arch::may_call_value(self.program.bytes(self.program.symbol(*id))))
+            {
+                let body = self.body(reader);
+                let is_held = |at: &usize| {
+                    body.calls_value(*at)
+                        && body
+                            .origins(*at, CLOSURE)
+                            .into_iter()
+                            .any(|from| self.is_from(reader, from, holder))
+                };
+                found.extend(body.calls().filter(is_held).map(|at| (reader, at)));
+            }
+        }
+        found
+    }
+}

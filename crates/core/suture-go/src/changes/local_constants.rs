@@ -1,0 +1,160 @@
+//! Finds renumbered constants that are declared in a function. Only its code shows them, since they have no debug information.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_diff::{DataAction, Options};
+
+use super::edits::Edits;
+use super::{RESTART, constants};
+use crate::analysis::{Analysis, Body, Field, reach};
+use crate::arch::{Action, Place};
+use crate::link_map::Id;
+use crate::names;
+
+/// A place in which a number outlives a call.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Cell<'p> {
+    Variable(&'p str),
+    Field(Field<'p>),
+    /// This offset in the values of any map.
+    Entry(u64),
+}
+
+/// The constants that a function stores in one cell, and those that it compares the cell with.
+#[derive(Default)]
+struct Numbers {
+    stored: BTreeSet<u64>,
+    tested: BTreeSet<u64>,
+}
+
+pub(super) fn compare(edits: &Edits<'_, '_>, options: &Options) -> Vec<Refusal> {
+    let (old, new) = (edits.pairs.old, edits.pairs.new);
+    let declared = std::cell::LazyCell::new(|| constants::renumbered(&old.facts, &new.facts));
+    let mut refusals = Vec::new();
+    for edit in &edits.all {
+        let name = new.symbol(edit.ids[1]).name;
+        // Few fixes remove a comparison with a constant, and only those are worth the search.
+        let limits = |side: usize| {
+            let analysis = &edits.sides[side];
+            let mut all = Vec::new();
+            for part in parts(analysis, edit.ids[side]) {
+                all.extend(
+                    analysis
+                        .body(part)
+                        .steps
+                        .iter()
+                        .filter(|step| step.action == Action::Compare)
+                        .map(|step| step.number),
+                );
+            }
+            all
+        };
+        let (was, is) = (limits(0), limits(1));
+        let count = |all: &[u64], number: u64| all.iter().filter(|own| **own == number).count();
+        if was.iter().all(|number| count(&was, *number) <= count(&is, *number)) {
+            continue;
+        }
+        let [before, after] = [0, 1].map(|side| numbers(&edits.sides[side], edit.ids[side]));
+        // A changed limit changes the same numbers, but then no test expects a value that old code has stored.
+        let reused = before.iter().find_map(|(cell, was)| {
+            let is = after.get(cell)?;
+            let has_moved = !is.stored.is_subset(&was.stored) && !was.tested.is_subset(&is.tested);
+            was.stored.intersection(&is.tested).find(|number| has_moved && **number != 0)
+        });
+        // The author has already accepted the renumbered constants of a package.
+        let is_accepted = || {
+            options.data.get(name) == Some(&DataAction::Keep)
+                || declared.iter().any(|(_, constant)| names::package(constant) == names::package(name))
+        };
+        if let Some(number) = reused.filter(|_| !is_accepted()) {
+            let message =
+                format!("it renumbers its constants, so a stored {number} has another meaning for new code");
+            let help = format!(
+                "give new constants values that were free, or {RESTART}; if the process stores none of them, say --data '{name}=keep'"
+            );
+            refusals.push(new.refusal(edit.ids[1], RefusalCode::TypeLayoutChanged, &message, &help));
+        }
+    }
+    refusals
+}
+
+/// Its closures count as part of a function, since they see its constants.
+fn parts(analysis: &Analysis<'_, '_>, function: Id) -> BTreeSet<Id> {
+    let is_part = |id: &Id| {
+        analysis.is_function(*id) && names::stem(analysis.name(*id)) == names::stem(analysis.name(function))
+    };
+    reach([function], usize::MAX, |id| analysis.targets(id).filter(is_part))
+}
+
+fn numbers<'p, 'd: 'p>(analysis: &Analysis<'p, 'd>, function: Id) -> BTreeMap<Cell<'p>, Numbers> {
+    let mut all = BTreeMap::<_, Numbers>::new();
+    for part in parts(analysis, function) {
+        let body = analysis.body(part);
+        // The numbers in a string or a slice are lengths.
+        let is_number = |kind: &str| kind != "string" && !kind.starts_with("[]");
+        let cell = |at: usize| {
+            if let Some((id, name)) = body.targets[at] {
+                return (analysis.is_variable(id) && is_number(analysis.type_of(id)))
+                    .then_some(Cell::Variable(name));
+            }
+            let (base, offset) = body.steps[at].pointer?;
+            let mut owners = body.origins(at, base).into_iter().filter_map(|(origin, _)| origin);
+            if owners.any(|owner| body.callee(owner).starts_with("runtime.mapa")) {
+                return Some(Cell::Entry(offset));
+            }
+            analysis.field(part, at).filter(|field| is_number(field.kind)).map(Cell::Field)
+        };
+        for (at, step) in body.steps.iter().enumerate() {
+            let Some(cell) = cell(at) else { continue };
+            match step.action {
+                Action::Store => all.entry(cell).or_default().stored.extend(stored(&body, at)),
+                Action::Compare if step.reads.is_empty() => {
+                    all.entry(cell).or_default().tested.extend([step.number]);
+                }
+                Action::Load => {
+                    let uses = step.writes.iter().flat_map(|place| body.uses(Some(at), *place));
+                    let tests =
+                        uses.map(|(user, place)| (&body.steps[user], place)).filter(|(user, place)| {
+                            user.action == Action::Compare
+                                && user.pointer.is_none()
+                                && user.reads.iter().all(|read| read == place)
+                        });
+                    all.entry(cell).or_default().tested.extend(tests.map(|(user, _)| user.number));
+                }
+                _ => {}
+            }
+        }
+    }
+    all
+}
+
+/// The constants that a store writes, directly or through a register.
+fn stored(body: &Body<'_>, at: usize) -> Vec<u64> {
+    let is_constant = |at: &usize| {
+        let step = &body.steps[*at];
+        step.action == Action::Compute
+            && body.targets[*at].is_none()
+            && step.address.is_none()
+            && step
+                .reads
+                .iter()
+                .all(|place| step.number == 0 && step.reads.len() == 2 && step.writes.first() == Some(place))
+    };
+    // A conditional move chooses between its operands.
+    let operands = |step: usize| {
+        let reads = &body.steps[step].reads;
+        let places = reads
+            .iter()
+            .filter(move |place| **place != Place::Flags && (step == at || reads.contains(&Place::Flags)));
+        places.flat_map(move |place| body.origins(step, *place)).filter_map(|(origin, _)| origin)
+    };
+    if body.steps[at].reads.is_empty() {
+        return vec![body.steps[at].number];
+    }
+    reach([at], usize::MAX, operands)
+        .into_iter()
+        .filter(is_constant)
+        .map(|at| body.steps[at].number)
+        .collect()
+}
