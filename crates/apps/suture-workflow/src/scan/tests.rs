@@ -213,6 +213,32 @@ fn an_index_changes_no_result_and_counts_only_while_it_and_its_archive_are_uncha
 }
 
 #[test]
+fn a_crate_that_no_advisory_can_decide_is_not_checked() {
+    let mut named = advisory("server-core");
+    named["affected"][0]["package"]["ecosystem"] = json!("crates.io");
+    let mut standard = named.clone();
+    standard["affected"][0]["package"]["name"] = json!("std");
+    standard["affected"][0]["ranges"][0]["events"] = json!([{ "introduced": "1.90.0" }]);
+    for (name, version, wanted) in [
+        ("server_core", "unrecorded", Answer::Unchecked),
+        ("private", "unrecorded", Answer::Clean),
+        ("std", "1.58.0", Answer::Unchecked),
+        ("std", "1.58.1", Answer::Clean),
+        ("std", "1.90.0", Answer::Open),
+    ] {
+        let mut service = service();
+        let (name, version) = (name.into(), version.into());
+        let component = Component { ecosystem: Ecosystem::Cargo, name, version, source: String::new() };
+        (service.files[0].components, service.files[0].linked) = (vec![component], None);
+        assert_eq!(
+            with_file(&service, "all.zip", zip(&[named.clone(), standard.clone()])),
+            wanted,
+            "{service:?}"
+        );
+    }
+}
+
+#[test]
 fn an_acceptance_expires() {
     for (until, wanted) in [(Timestamp::now() + DAY, Answer::Clean), (Timestamp::now() - DAY, Answer::Open)] {
         let accepted =

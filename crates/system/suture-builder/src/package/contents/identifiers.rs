@@ -25,6 +25,13 @@ pub struct Maven;
 #[derive(Debug)]
 pub struct Crates;
 
+impl Crates {
+    /// The name of the standard library, as in the `RustSec` database.
+    pub const STANDARD: &str = "std";
+    /// The version of a crate of which the program records only the name. It has no order among versions.
+    pub const UNRECORDED: &str = "unrecorded";
+}
+
 /// Every ecosystem, in the order in which it sees a file.
 pub(super) const ALL: [&dyn Identifier; 4] = [&Go, &Crates, &Maven, &Debian];
 
