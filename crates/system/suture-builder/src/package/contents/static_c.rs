@@ -6,8 +6,9 @@ use super::elf::Elf;
 use super::{Contents, Remedy};
 
 /// Each library, a text that it has, and the parts of the names of modules and crates that ship it or a port of it.
-const LIBRARIES: [(&str, &str, &[&str]); 9] = [
+const LIBRARIES: [(&str, &str, &[&str]); 20] = [
     ("glibc", "GLIBC_TUNABLES\0", &[]),
+    ("musl", "No error information\0", &[]),
     ("OpenSSL", "crypto/evp/digest.c\0", &["openssl-src"]),
     ("zlib", " Mark Adler \0", &["libz-", "zlib"]),
     ("curl", "CLIENT libcurl ", &["curl-sys"]),
@@ -16,6 +17,16 @@ const LIBRARIES: [(&str, &str, &[&str]); 9] = [
     ("libxml2", "xmlParseStartTag: invalid element name", &[]),
     ("libssh2", "SSH-2.0-libssh2_", &["libssh2-sys"]),
     ("RocksDB", "rocksdb.block.based.table.index.type\0", &["librocksdb-sys"]),
+    ("zstd", "Unknown frame descriptor\0", &["zstd", "librocksdb-sys", "rdkafka-sys"]),
+    ("LZ4", "ERROR_maxBlockSize_invalid\0", &["lz4", "librocksdb-sys", "rdkafka-sys"]),
+    ("PCRE2", "\\ at end of pattern\0", &["pcre"]),
+    ("libpq", "PGSSLROOTCERT\0", &["pq-src"]),
+    ("nghttp2", "Invalid frame octets\0", &["nghttp2"]),
+    ("libyaml", "did not find expected <stream-start>\0", &["libyaml"]),
+    ("libarchive", "Unrecognized archive format\0", &[]),
+    ("libpng", "Not a PNG file\0", &["libpng"]),
+    ("libjpeg", "Not a JPEG file: starts with 0x%02x 0x%02x\0", &["jpeg-sys"]),
+    ("libwebp", "Premature end-of-partition0 encountered.\0", &["libwebp"]),
 ];
 
 pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
