@@ -130,6 +130,17 @@ impl<R: ReaderAt> Jar<R> {
         Ok(attributes.map(|(name, value)| (name.to_ascii_lowercase(), value.trim().to_owned())).collect())
     }
 
+    /// The version in the descriptor of its module, which a multi-release jar has below `META-INF/versions`.
+    pub fn module_version(&self) -> Option<String> {
+        let name = self.names().find(|name| name.rsplit('/').next() == Some("module-info.class"))?;
+        let file = suture_classfile::ClassFile::read(&self.read(name).ok()?).ok()?;
+        let module =
+            file.attributes.iter().find(|own| file.pool.text(own.name).is_ok_and(|name| name == "Module"))?;
+        // It follows the name and the flags.
+        let index = u16::from_be_bytes(*module.content.get(4..)?.first_chunk()?);
+        file.pool.text(index).ok().map(str::to_owned)
+    }
+
     /// The name and the version that Maven has written into it, unless it has merged several jars.
     pub fn maven_record(&self) -> Option<BTreeMap<String, String>> {
         let mut records = self

@@ -27,6 +27,7 @@ pub(super) trait JarFiles {
     /// `None` if the file is missing, damaged or longer than `bytes_max`.
     fn content(&self, name: &str, bytes_max: u64) -> Option<Vec<u8>>;
     fn manifest(&self) -> Result<BTreeMap<String, String>, JarError>;
+    fn module_version(&self) -> Option<String>;
 }
 
 impl<R: ReaderAt> JarFiles for Jar<R> {
@@ -40,6 +41,10 @@ impl<R: ReaderAt> JarFiles for Jar<R> {
 
     fn manifest(&self) -> Result<BTreeMap<String, String>, JarError> {
         self.manifest()
+    }
+
+    fn module_version(&self) -> Option<String> {
+        self.module_version()
     }
 }
 
@@ -60,7 +65,7 @@ impl Artifact {
 struct Evidence<'j> {
     file: FileName<'j>,
     manifest: BTreeMap<String, String>,
-    /// The versions in its manifest, or else in files such as `kafka-version.properties`.
+    /// The versions in its manifest, or else in files such as `kafka-version.properties` and `module-info.class`.
     versions: Vec<String>,
     directories: BTreeSet<&'j str>,
 }
@@ -90,6 +95,7 @@ pub(super) fn read(jar: &dyn JarFiles, path: &str, found: &mut Contents) {
     if versions.is_empty() {
         let files = jar.names().filter(|name| name.ends_with("version.properties")).take(8);
         versions.extend(files.filter_map(|name| properties(name)?.remove("version")));
+        versions.extend(jar.module_version());
     }
     versions.retain(|version| version.starts_with(char::is_numeric));
     let directories = jar.names().filter_map(|name| Some(name.rsplit_once('/')?.0)).collect();

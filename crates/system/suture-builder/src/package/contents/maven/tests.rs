@@ -4,10 +4,14 @@ use std::io::Write as _;
 
 use super::*;
 
-/// Each word of `parts` is a class, a record `GROUP:ARTIFACT:VERSION`, or an attribute `NAME=VALUE`.
+/// Each word of `parts` is a class, a record `GROUP:ARTIFACT:VERSION`, an attribute `NAME=VALUE`, or a module `@VERSION`.
 fn summary(path: &str, parts: &str) -> String {
-    let mut files = BTreeMap::<String, String>::new();
+    let mut files = BTreeMap::<String, Vec<u8>>::new();
     for part in parts.split(' ') {
+        if let Some(version) = part.strip_prefix('@') {
+            files.insert("module-info.class".to_owned(), module(version));
+            continue;
+        }
         let (name, text) = match (part.split_once('='), &part.split(':').collect::<Vec<_>>()[..]) {
             (Some((name, value)), _) => {
                 ("META-INF/MANIFEST.MF".to_owned(), format!("{name}: \r\n {value}\r\n"))
@@ -18,18 +22,26 @@ fn summary(path: &str, parts: &str) -> String {
             ),
             _ => (format!("{part}.class"), String::new()),
         };
-        files.entry(name).or_default().push_str(&text);
+        files.entry(name).or_default().extend(text.bytes());
     }
     let mut archive = rawzip::ZipArchiveWriter::new(Vec::new());
     for (name, text) in files {
         let (mut entry, config) = archive.new_file(name.as_str()).start().unwrap();
         let mut writer = config.wrap(&mut entry);
-        writer.write_all(text.as_bytes()).unwrap();
+        writer.write_all(&text).unwrap();
         let (_, descriptor) = writer.finish().unwrap();
         entry.finish(descriptor).unwrap();
     }
     let bytes = archive.finish().unwrap();
     Contents::of_jar(&Jar::open(&bytes, bytes.len() as u64).unwrap(), path).summary()
+}
+
+/// The descriptor of a module with a version, and without any other entry.
+fn module(version: &str) -> Vec<u8> {
+    let pool =
+        b"\xca\xfe\xba\xbe\0\0\0\x35\0\x06\x01\0\x0bmodule-info\x07\0\x01\x13\0\x01\x01\0\x06Module\x01\0";
+    let rest = [0x8000, 2, 0, 0, 0, 0, 1, 4, 0, 16, 3, 0, 5, 0, 0, 0, 0, 0].map(u16::to_be_bytes);
+    [pool, &[version.len() as u8][..], version.as_bytes(), rest.as_flattened()].concat()
 }
 
 #[test]
@@ -41,6 +53,8 @@ fn a_jar_without_a_record_needs_content_that_confirms_its_name() {
         ("x.jar", "A Implementation-Title=web Implementation-Version=1.0", ":web 1.0"),
         ("web-1.0.jar", "org/other/A", ":web 1.0, ?"),
         ("web-1.1.jar", "web/A Implementation-Version=1.0", ":web 1.0, :web 1.1, ?"),
+        ("web-1.1.jar", "web/A @1.0", ":web 1.0, :web 1.1, ?"),
+        ("web-1.1.jar", "web/A @1.1", ":web 1.1"),
         ("org.acme.web-1.0.jar", "org/acme/web/A", ":org.acme.web 1.0, ?"),
         ("web.jar", "web/A", "?"),
         (
