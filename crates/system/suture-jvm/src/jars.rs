@@ -106,21 +106,19 @@ impl Jvm {
         })
     }
 
-    /// The packages of the classes in its jars, such as `org/example`.
-    pub(crate) fn packages_of_jars(&self) -> BTreeSet<String> {
+    /// The classes of each of its jars, such as `org/example/A;org/example/B;`. No name has a semicolon.
+    pub(crate) fn classes_of_jars(&self) -> Vec<String> {
         let of_jar = |jar: &Jar<Window>| {
             // A web archive compresses its jars.
             let stored: BTreeSet<_> = jar.nested().map(|(name, _)| name).collect();
             let compressed =
                 jar.names().filter(|name| name.strip_suffix(".jar").is_some() && !stored.contains(name));
             let inner = compressed.flat_map(|name| jar.read(name)).flat_map(|content| {
-                Jar::open(&content, content.len() as u64).map(|inner| packages(&inner)).unwrap_or_default()
+                Jar::open(&content, content.len() as u64).map(|inner| classes(&inner)).unwrap_or_default()
             });
-            // No name of a class has a semicolon.
-            vec![packages(jar).into_iter().chain(inner).map(|package| package + ";").collect()]
+            classes(jar).into_iter().chain(inner).collect()
         };
-        let found = self.search("packages", &of_jar);
-        found.iter().flat_map(|(_, packages)| packages.split_terminator(';')).map(str::to_owned).collect()
+        self.search("classes", &of_jar).into_iter().map(|(_, classes)| classes).collect()
     }
 
     /// The classes in its jars that have the old code of the patch `id`.
@@ -162,19 +160,17 @@ impl Jvm {
     }
 }
 
-/// The directory of a class.
-pub(crate) fn package(class: &str) -> &str {
-    class.rsplit_once('/').unwrap_or_default().0
-}
-
-fn packages(jar: &Jar<impl ReaderAt>) -> BTreeSet<String> {
-    let classes =
-        jar.names().filter_map(|name| name.strip_suffix(".class")).filter(|name| !name.ends_with("-info"));
-    let on_class_path = classes.map(|class| {
+/// The classes of a jar, and those of the application in it, which has a loader of its own.
+fn classes(jar: &Jar<impl ReaderAt>) -> [String; 2] {
+    let mut parts = [BTreeSet::new(), BTreeSet::new()];
+    for class in
+        jar.names().filter_map(|name| name.strip_suffix(".class")).filter(|name| !name.ends_with("-info"))
+    {
         let versioned = class.strip_prefix("META-INF/versions/").and_then(|rest| rest.split_once('/'));
-        versioned.or(class.split_once("-INF/classes/")).map_or(class, |(_, rest)| rest)
-    });
-    on_class_path.map(|class| package(class).to_owned()).collect()
+        let inner = class.split_once("-INF/classes/");
+        parts[usize::from(inner.is_some())].insert(versioned.or(inner).map_or(class, |(_, rest)| rest));
+    }
+    parts.map(|names| names.into_iter().flat_map(|name| [name, ";"]).collect())
 }
 
 /// What `find` gives for a jar and for the jars in it.

@@ -11,30 +11,48 @@ use std::os::unix::fs::FileExt as _;
 use object::read::elf::ElfFile64;
 use object::{LittleEndian, Object as _, ObjectSymbol as _, ReadCache};
 
-use crate::jars::package;
 use crate::process::Jvm;
 
 const FIELDS_MAX: u64 = 10_000;
 /// The most loaders and classes. A list that is changed while it is read could have a cycle.
 const ITEMS_MAX: usize = 2_000_000;
-const PACKAGES_MAX: usize = 100_000;
+const NAMES_MAX: usize = 500_000;
 /// The JVM may unload a class while it is read.
 const ATTEMPTS: usize = 3;
-/// The beginnings of arrays, of the runtime's classes, and of compiled JSPs.
-const NOT_OF_JARS: &str =
-    "[ java/ javax/ jdk/ sun/ com/sun/ org/ietf/ org/jcp/ org/w3c/ org/xml/ org/apache/jsp/";
+/// The beginnings of arrays, of the runtime's classes, and of compiled JSPs. Libraries use `javax` and `com.sun` too.
+const NOT_OF_JARS: &str = "[ java/ jdk/ sun/ org/ietf/ org/jcp/ org/w3c/ org/xml/ org/apache/jsp/ \
+    javax/accessibility/ javax/annotation/processing/ javax/crypto/ javax/imageio/ javax/lang/ javax/management/ \
+    javax/naming/ javax/net/ javax/print/ javax/rmi/ javax/script/ javax/security/ javax/smartcardio/ javax/sound/ \
+    javax/sql/ javax/swing/ javax/tools/ javax/transaction/xa/ javax/xml/ com/sun/accessibility/ com/sun/beans/ \
+    com/sun/crypto/ com/sun/imageio/ com/sun/jarsigner/ com/sun/java/ com/sun/jdi/ com/sun/jmx/ com/sun/jndi/ \
+    com/sun/management/ com/sun/media/ com/sun/naming/ com/sun/net/ com/sun/nio/ com/sun/org/ com/sun/proxy/ \
+    com/sun/rowset/ com/sun/security/ com/sun/source/ com/sun/tools/";
 /// Parts of the names of proxies, lambdas and hidden classes.
 const GENERATED: [&str; 4] = ["$$", "$Proxy", "$ByteBuddy$", "+0x"];
-/// The first is static, and has an address. The others have offsets.
-const FIELDS: [(&str, &str); 7] = [
-    ("ClassLoaderDataGraph", "_head"),
-    ("ClassLoaderData", "_next"),
-    ("ClassLoaderData", "_klasses"),
-    ("Klass", "_next_link"),
-    ("Klass", "_name"),
-    ("Symbol", "_length"),
-    ("Symbol", "_body"),
+/// Only the boot loader has this class. It may load the jar of an agent beside another loader.
+const OBJECT: &str = "java/lang/Object";
+
+/// The fields that give the name of a class.
+const NAME: [&str; 3] = ["Klass::_name", "Symbol::_length", "Symbol::_body"];
+/// The fields that list the loaders and their classes.
+const LISTS: [&str; 4] = [
+    "ClassLoaderDataGraph::_head",
+    "ClassLoaderData::_next",
+    "ClassLoaderData::_klasses",
+    "Klass::_next_link",
 ];
+/// Java 8 describes only the tree of all subclasses of `Object`.
+const TREE: [&str; 4] = [
+    "SystemDictionary::_well_known_klasses[SystemDictionary::Object_klass_knum]",
+    "Klass::_subklass",
+    "Klass::_next_sibling",
+    "InstanceKlass::_class_loader_data",
+];
+
+/// The address of each static field, and the offset of each other one.
+type Layout = BTreeMap<String, u64>;
+/// The names of the classes that have come from files, by their loaders.
+type Loaded = BTreeMap<u64, BTreeSet<String>>;
 
 struct Memory(File);
 
@@ -48,14 +66,14 @@ impl Memory {
         self.bytes(address, offset).map(u64::from_le_bytes)
     }
 
-    /// The C string at an address. It is empty if it is longer than any name in [`FIELDS`].
+    /// The C string at an address. It is empty if it is longer than any name that is looked up.
     fn name(&self, address: u64) -> String {
-        let bytes = self.bytes::<32>(address, 0).unwrap_or_default();
+        let bytes = self.bytes::<64>(address, 0).unwrap_or([0; 64]);
         CStr::from_bytes_until_nul(&bytes).unwrap_or_default().to_string_lossy().into_owned()
     }
 
-    /// The values of [`FIELDS`]. `None` if the JVM doesn't describe them, as Java 8 and `OpenJ9` don't.
-    fn layout(&self, exports: &BTreeMap<String, u64>) -> io::Result<Option<[u64; 7]>> {
+    /// It is empty if the JVM doesn't describe its structures, as `OpenJ9` doesn't.
+    fn layout(&self, exports: &BTreeMap<String, u64>) -> io::Result<Layout> {
         let names = [
             "s",
             "EntryArrayStride",
@@ -64,59 +82,127 @@ impl Memory {
             "EntryAddressOffset",
             "EntryOffsetOffset",
         ];
-        let mut values = [0; 6];
+        let (mut values, mut layout) = ([0; 6], Layout::new());
         for (value, name) in values.iter_mut().zip(names) {
-            let Some(address) = exports.get(name) else { return Ok(None) };
+            let Some(address) = exports.get(name) else { return Ok(layout) };
             *value = self.word(*address, 0)?;
         }
         let [table, stride, type_name, field_name, address, offset] = values;
-        let mut layout = [None; 7];
         for index in (0..FIELDS_MAX).take_while(|_| table != 0) {
             let entry = table.wrapping_add(index.wrapping_mul(stride));
             let (owner, field) = (self.word(entry, type_name)?, self.word(entry, field_name)?);
             if owner == 0 {
                 break;
             }
-            let (owner, field) = (self.name(owner), self.name(field));
-            if let Some(at) = FIELDS.iter().position(|wanted| *wanted == (owner.as_str(), field.as_str())) {
-                layout[at] = Some(self.word(entry, if at == 0 { address } else { offset })?);
-            }
+            let name = format!("{}::{}", self.name(owner), self.name(field));
+            let is_static = [LISTS[0], TREE[0]].contains(&&*name);
+            layout.insert(name, self.word(entry, if is_static { address } else { offset })?);
         }
-        Ok(layout.into_iter().collect::<Option<Vec<_>>>().and_then(|layout| layout.try_into().ok()))
+        Ok(layout)
     }
 
-    /// The packages of the classes that have come from files, such as `org/example`.
-    fn packages(
-        &self,
-        [head, next, classes, next_class, name, length, body]: [u64; 7],
-    ) -> io::Result<BTreeSet<String>> {
-        let (mut packages, mut count) = (BTreeSet::new(), 0);
-        let mut follow = |address, offset, found: usize| {
-            count += 1;
-            if count > ITEMS_MAX || found > PACKAGES_MAX {
-                return Err(io::Error::other("it has too many classes"));
+    /// Appends a linked list, whose first item is in a field at `start`.
+    fn list(&self, start: [u64; 2], next: u64, all: &mut Vec<u64>) -> io::Result<()> {
+        let mut item = self.word(start[0], start[1])?;
+        while item != 0 {
+            if all.len() == ITEMS_MAX {
+                return Err(too_many());
             }
-            self.word(address, offset)
-        };
-        let mut loader = self.word(head, 0)?;
-        while loader != 0 {
-            let mut class = self.word(loader, classes)?;
-            while class != 0 {
-                let symbol = self.word(class, name)?;
-                let mut text = vec![0; u16::from_le_bytes(self.bytes(symbol, length)?).min(1000).into()];
-                self.0.read_exact_at(&mut text, symbol.wrapping_add(body))?;
-                let text = String::from_utf8_lossy(&text);
-                if !NOT_OF_JARS.split(' ').any(|start| text.starts_with(start))
-                    && !GENERATED.iter().any(|part| text.contains(part))
-                {
-                    packages.insert(package(&text).to_owned());
-                }
-                class = follow(class, next_class, packages.len())?;
-            }
-            loader = follow(loader, next, packages.len())?;
+            all.push(item);
+            item = self.word(item, next)?;
         }
-        Ok(packages)
+        Ok(())
     }
+
+    /// Each class with its loader.
+    fn classes(&self, layout: &Layout) -> io::Result<Vec<(u64, u64)>> {
+        let (mut classes, mut loaders) = (Vec::new(), Vec::new());
+        if let Ok([head, next, first, next_class]) = fields(layout, LISTS) {
+            let mut all = Vec::new();
+            self.list([head, 0], next, &mut all)?;
+            for loader in all {
+                self.list([loader, first], next_class, &mut classes)?;
+                loaders.resize(classes.len(), loader);
+            }
+        } else {
+            let [object, first, next, loader] = fields(layout, TREE)?;
+            self.list([object, 0], next, &mut classes)?;
+            while let Some(class) = classes.get(loaders.len()).copied() {
+                self.list([class, first], next, &mut classes)?;
+                loaders.push(self.word(class, loader)?);
+            }
+        }
+        Ok(classes.into_iter().zip(loaders).collect())
+    }
+
+    fn loaded(&self, layout: &Layout) -> io::Result<(Loaded, u64)> {
+        let ([name, length, body], mut loaded) = (fields(layout, NAME)?, Loaded::new());
+        let (mut boot, mut count) = (0, 0);
+        for (class, loader) in self.classes(layout)? {
+            let symbol = self.word(class, name)?;
+            let mut text = vec![0; u16::from_le_bytes(self.bytes(symbol, length)?).min(1000).into()];
+            self.0.read_exact_at(&mut text, symbol.wrapping_add(body))?;
+            let text = String::from_utf8_lossy(&text);
+            if text == OBJECT {
+                boot = loader;
+            } else if !NOT_OF_JARS.split(' ').any(|start| text.starts_with(start))
+                && !GENERATED.iter().any(|part| text.contains(part))
+            {
+                count += usize::from(loaded.entry(loader).or_default().insert(text.into_owned()));
+            }
+            if count > NAMES_MAX {
+                return Err(too_many());
+            }
+        }
+        Ok((loaded, boot))
+    }
+}
+
+fn too_many() -> io::Error {
+    io::Error::other("it has too many classes")
+}
+
+fn fields<const COUNT: usize>(layout: &Layout, names: [&str; COUNT]) -> io::Result<[u64; COUNT]> {
+    let values: Vec<_> = names.iter().filter_map(|name| layout.get(*name).copied()).collect();
+    let why = "only a HotSpot JVM for Java 8 or later describes them";
+    values.try_into().map_err(|_| io::Error::new(io::ErrorKind::Unsupported, why))
+}
+
+/// The directory of a class.
+fn package(class: &str) -> &str {
+    class.rsplit_once('/').unwrap_or_default().0
+}
+
+/// The packages of the classes that these jars don't account for. Each jar accounts for one loader.
+fn unaccounted<'l>(loaded: &'l Loaded, boot: u64, jars: &[String]) -> BTreeSet<&'l str> {
+    let mut sources: BTreeMap<_, Vec<_>> =
+        loaded.values().flatten().map(|class| (&**class, Vec::new())).collect();
+    let mut packages = BTreeSet::new();
+    for (jar, classes) in jars.iter().enumerate() {
+        for class in classes.split_terminator(';') {
+            packages.insert(package(class));
+            if let Some(jars) = sources.get_mut(class) {
+                jars.push(jar);
+            }
+        }
+    }
+    let (mut found, mut users) = (BTreeSet::new(), BTreeMap::<_, BTreeMap<_, _>>::new());
+    for (loader, classes) in loaded {
+        // Frameworks and live patches add classes to the packages of a loader's jars.
+        let has_jar = *loader == boot || classes.iter().any(|class| !sources[&**class].is_empty());
+        for class in classes {
+            let jars = &sources[&**class];
+            if jars.is_empty() && !(has_jar && packages.contains(package(class))) {
+                found.insert(package(class));
+            } else if !jars.is_empty() && *loader != boot {
+                users.entry(jars).or_default().entry(loader).or_insert(package(class));
+            }
+        }
+    }
+    // More loaders than jars have these classes, as after a plugin was loaded again from another version.
+    let shared = users.into_iter().filter(|(jars, loaders)| loaders.len() > jars.len());
+    found.extend(shared.flat_map(|(_, loaders)| loaders.into_values()));
+    found
 }
 
 /// The addresses of the variables `gHotSpotVMStruct*`, by the rest of their names.
@@ -132,18 +218,84 @@ fn exports(library: File, bias: u64) -> io::Result<BTreeMap<String, u64>> {
 }
 
 impl Jvm {
-    /// The packages of which it has loaded classes, and which are in none of its [`Self::sources`].
+    /// The packages of the loaded classes that its [`Self::sources`] don't account for.
     ///
     /// `library` is its `libjvm.so`, which is loaded with this `bias`.
     pub fn packages_without_source(&self, library: File, bias: u64) -> io::Result<BTreeSet<String>> {
         let memory = Memory(File::open(self.path("mem"))?);
-        let Some(layout) = memory.layout(&exports(library, bias)?)? else { return Ok(BTreeSet::new()) };
-        let mut loaded = (1..ATTEMPTS)
-            .fold(memory.packages(layout), |last, _| last.or_else(|_| memory.packages(layout)))?;
-        let (of_jars, directories) = (self.packages_of_jars(), self.sources().directories);
-        loaded.retain(|package| {
-            !of_jars.contains(package) && !directories.iter().any(|directory| directory.has_package(package))
+        let layout = memory.layout(&exports(library, bias)?)?;
+        let (loaded, boot) =
+            (1..ATTEMPTS).fold(memory.loaded(&layout), |last, _| last.or_else(|_| memory.loaded(&layout)))?;
+        let directories = self.sources().directories;
+        let mut packages = unaccounted(&loaded, boot, &self.classes_of_jars());
+        packages.retain(|package| !directories.iter().any(|directory| directory.has_package(package)));
+        Ok(packages.into_iter().map(str::to_owned).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read as _;
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    const HOST: &str = r#"import java.net.*;
+        public class Host {
+          public static void main(String[] arguments) throws Exception {
+            URLClassLoader loader = new URLClassLoader(new URL[] {new URL("file:plugin.jar")});
+            Object plugin = loader.loadClass("com.sun.mail.Plugin");
+            for (int step = 0; step < 2; step++) {
+              System.out.println();
+              System.in.read();
+              loader.close();
+            }
+            plugin.hashCode();
+          }
+        }"#;
+
+    #[test]
+    fn a_closed_jar_is_found_in_java_8() {
+        let (directory, java) =
+            (tempfile::tempdir().unwrap(), suture_test_support::foreign("conda", &["openjdk=8"]));
+        std::fs::write(directory.path().join("Host.java"), HOST).unwrap();
+        std::fs::write(directory.path().join("Plugin.java"), "package com.sun.mail; class Plugin {}")
+            .unwrap();
+        let script = r#""$0/javac" -J-XX:TieredStopAtLevel=1 -d . *.java; "$0/jar" cf plugin.jar com; rm -r com; exec "$0/java" Host"#;
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", script]).arg(java.join("bin")).current_dir(&directory);
+        let mut host = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let found = [(); 2].map(|()| {
+            host.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+            let jvm = Jvm::of(host.id().cast_signed()).unwrap();
+            let mapping = jvm.maps.lines().find(|line| line.ends_with("/libjvm.so")).unwrap();
+            let bias = u64::from_str_radix(mapping.split_once('-').unwrap().0, 16).unwrap();
+            let library = File::open(&mapping[mapping.find('/').unwrap()..]).unwrap();
+            let packages = jvm.packages_without_source(library, bias).unwrap();
+            io::Write::write_all(host.stdin.as_mut().unwrap(), b"\n").unwrap();
+            Vec::from_iter(packages).join(" ")
         });
-        Ok(loaded)
+        assert!(host.wait().unwrap().success());
+        assert_eq!(found, ["", "com/sun/mail"]);
+    }
+
+    #[test]
+    fn each_loader_needs_a_jar_of_its_own() {
+        // The first loader is the boot loader.
+        for (loaders, jars, expected) in [
+            ("|a/A a/Added|b/B", "a/A; b/B;", ""),
+            ("|a/A c/C", "a/A;", "c"),
+            ("|a/A|a/Plugin", "a/A;", "a"),
+            ("|a/A|b/B|b/B", "a/A; b/B;", "b"),
+            ("|a/A b/B|b/C", "a/A; b/B;b/C;", "b"),
+            ("|a/A|b/B|b/B", "a/A; b/B; b/B;", ""),
+            ("a/A|a/B", "a/A;a/B;", ""),
+        ] {
+            let classes =
+                loaders.split('|').map(|names| names.split_whitespace().map(str::to_owned).collect());
+            let loaded: Loaded = (0..).zip(classes).collect();
+            let jars: Vec<_> = jars.split(' ').map(str::to_owned).collect();
+            assert_eq!(Vec::from_iter(unaccounted(&loaded, 0, &jars)).join(" "), expected, "{loaders}");
+        }
     }
 }

@@ -212,15 +212,17 @@ fn classes_without_source(target: &TargetProcess) -> BTreeSet<Gap> {
             } else {
                 suture_text::page::clean(&project)
             },
-            "the JVM has loaded classes of this Java package, and has no jar of it open or on its class path",
-            ACCEPT,
+            "a class loader has classes of this Java package, and no open jar or class path entry of its own with them",
+            "unload unused loaders with `jcmd PID GC.run`, or accept the gap in /etc/suture/scan.toml",
         )
     };
     match file.and_then(|file| jvm.packages_without_source(file, library.bias)) {
         Ok(packages) => packages.iter().take(PACKAGES_MAX).map(gap).collect(),
         Err(error) => {
             let reason = format!("the classes that the JVM has loaded can't be listed: {error}");
-            [Gap::new(super::name(target.pid), reason, "scan again, as root")].into()
+            let remedy =
+                if error.kind() == io::ErrorKind::Unsupported { ACCEPT } else { "scan again, as root" };
+            [Gap::new(super::name(target.pid), reason, remedy)].into()
         }
     }
 }

@@ -41,12 +41,13 @@ cp lib/fat.jar server-1.0.0.jar
 identified 'gaps | any(endswith("/server-1.0.0.jar"))'
 stop
 
-# A loader has closed the jar of a class that still runs.
+# A loader has closed the jar of a class that still runs, and another has opened a jar with the same class.
 java_jar plugin 1.0.0 Plugin <<< 'package org.example.plugin; public class Plugin {}'
 mkdir -p org/example/plugin
 unzip -q plugin-1.0.0.jar Plugin.class -d org/example/plugin
 zip --quiet --recurse-paths plugin-1.0.0.jar org
 zip --quiet --delete plugin-1.0.0.jar Plugin.class
+cp plugin-1.0.0.jar plugin-1.0.1.jar
 java_jar host 1.0.0 Host << 'END'
 import java.net.*;
 
@@ -56,8 +57,10 @@ public class Host {
     Class<?> plugin = loader.loadClass("org.example.plugin.Plugin");
     new ServerSocket(7001, 1, InetAddress.getLoopbackAddress()).accept();
     loader.close();
+    URL[] later = {new URL("file:plugin-1.0.1.jar")};
+    Class<?> reloaded = new URLClassLoader(later).loadClass(plugin.getName());
     new ServerSocket(7002, 1, InetAddress.getLoopbackAddress()).accept();
-    System.out.println(plugin);
+    System.out.println(plugin.equals(reloaded));
   }
 }
 END
