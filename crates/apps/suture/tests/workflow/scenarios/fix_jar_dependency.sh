@@ -19,7 +19,14 @@ release() {
 public class Words {
   static final Object SOURCE = new Words();
   public static String get() { return String.valueOf(SOURCE); }
-  @Override public String toString() { return "$2 "; }
+  @Override public String toString() {
+    try {
+      return (String) Words.class.getDeclaredMethod("word").invoke(null);
+    } catch (ReflectiveOperationException error) {
+      throw new IllegalStateException(error);
+    }
+  }
+  static String word() { return "$2 "; }
   static String unused() { return "$1"; }
 }
 END
