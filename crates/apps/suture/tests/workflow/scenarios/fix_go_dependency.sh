@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The fix of a Go module is a newer dependency. Another module's release changes nothing, and stays open.
+# The fix of a Go module is a newer dependency. Other releases change nothing, or only the toolchain, and stay open.
 . "$(dirname "$0")/../machine.sh"
 
 # Usage: release VERSION ANSWER
@@ -20,10 +20,13 @@ go_daemon -trimpath
 release v1.0.1 fixed
 advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
 advisory CVE-2099-0002 Go example.org/suffix 0 1.0.1
+go_module example.org/words v1.0.2 'toolchain go1.99.1' <<< 'package words; func Text() string { return "fixed" }; const Version = 2'
+advisory CVE-2099-0003 Go example.org/words 0 1.0.2
 start goserver
 
 exits 3 suture fix goserver --advisories "$ADVISORIES" --yes --probation 1s --json
 json '.updates[0].fates | .["CVE-2099-0001"].state == "live" and (.["CVE-2099-0002"].why | contains("changes no code"))'
+json '.updates[0].fates["CVE-2099-0003"].why | contains("is a build with Go 1.99.1")'
 answers fixed
 
 # Without the patch, a preview has the reason of the last build, and the next run tries again.

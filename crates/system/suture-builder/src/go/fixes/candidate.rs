@@ -1,5 +1,7 @@
 //! The source changes that each contain the whole fix of a vulnerability.
 
+mod toolchain;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -80,6 +82,11 @@ impl Candidate {
         let picked = Self::pick(trees, module, fix, git);
         if fix.recipe.is_some() {
             return picked.map(Vec::from_iter).map_err(|error| error.to_string());
+        }
+        let has_idle_commits = matches!(&picked, Ok(Some(picked)) if picked.files.is_empty());
+        // The candidates below report a release that can't be fetched.
+        if let Ok(Some(why)) = toolchain::as_fix(trees, module, fix, has_idle_commits) {
+            return Err(why);
         }
         let upgrade = Self::upgrade(trees, module, &fix.version, &fix.packages);
         if matches!(&upgrade, Ok(Some(upgrade)) if upgrade.files.is_empty()) {
