@@ -198,7 +198,7 @@ impl Survey {
             .collect();
         match &self.scope {
             Scope::Processes(_) | Scope::Daemon(_) => {}
-            Scope::Component(word, _) => {
+            Scope::Component(word) => {
                 updates.retain(|update| update.is_called(word));
                 let is_meant = |row: &Row| {
                     row.component.is_called(word)

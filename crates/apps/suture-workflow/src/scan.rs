@@ -24,6 +24,7 @@ use suture_proposal::advisories::Advisories;
 use suture_proposal::update::Update;
 
 use self::feeds::Feeds;
+use self::report::Unchecked;
 use self::updates::Updates;
 use crate::Voice;
 use crate::ecosystems::debian::Archives;
@@ -72,9 +73,13 @@ pub(crate) fn introduced(
     let components: Vec<_> = raised.iter().filter(is_dependency).cloned().collect();
     let mut found = update.introduces.clone();
     if !components.is_empty() {
-        let service =
-            Service { files: vec![LoadedFile { components, ..LoadedFile::default() }], ..Service::default() };
-        found.extend(Scanner::default().scan(&[&service], supply, Data::Cached, voice).scan.vulnerabilities);
+        let file = LoadedFile { path: update.subject.clone(), components, ..LoadedFile::default() };
+        let service = Service { files: vec![file], ..Service::default() };
+        let scan = Scanner::default().scan(&[&service], supply, Data::Cached, voice).scan;
+        for sentence in Unchecked::of(&scan, [&service].into_iter()).sentences() {
+            voice.note(&format!("a dependency that the patch raises is not checked: {sentence}"));
+        }
+        found.extend(scan.vulnerabilities);
     }
     found.retain(|id, _| !update.holes.contains_key(id));
     found

@@ -16,8 +16,8 @@ pub(super) enum Scope {
     Processes(BTreeSet<String>),
     /// A daemon whose process has another name, such as one in a JVM, with all its libraries.
     Daemon(String),
-    /// One package, module, crate or jar, wherever it runs, and the stems of the files that are known to have it.
-    Component(String, BTreeSet<String>),
+    /// One package, module, crate or jar, wherever it runs.
+    Component(String),
     /// One vulnerability, by any of its ids.
     Vulnerability(String),
 }
@@ -35,10 +35,7 @@ impl Scope {
                 Self::Daemon(word.to_owned())
             }
             Some(word) if running.iter().any(|found| found.service.has(word)) => {
-                let files = running.iter().flat_map(|found| &found.service.files);
-                let known =
-                    files.filter(|file| file.components.iter().any(|component| component.is_called(word)));
-                Self::Component(word.to_owned(), known.map(|file| stem(file).to_owned()).collect())
+                Self::Component(word.to_owned())
             }
             Some(word) if word.contains('-') => Self::Vulnerability(word.to_owned()),
             Some(word) => return Err(unknown(word)),
@@ -58,23 +55,17 @@ impl Scope {
     pub(super) fn includes(&self, service: &Service) -> bool {
         match self {
             Self::Daemon(word) => service.is_called(word),
-            // A file that could not be identified may be that component too.
-            Self::Component(word, stems) => {
-                let names_it = |text: &str| text.to_lowercase().contains(&word.to_lowercase());
-                let may_be_it = |file: &LoadedFile| {
-                    let is_alike = stems.contains(stem(file)) || names_it(file.name());
-                    file.gaps.iter().any(|gap| is_alike || names_it(&gap.subject) || names_it(&gap.reason))
-                };
-                service.has(word) || service.files.iter().any(may_be_it)
+            // Anything that could not be identified may be that component too.
+            Self::Component(word) => {
+                let is_identified = |file: &LoadedFile| file.gaps.is_empty();
+                service.has(word)
+                    || service.files.is_empty()
+                    || !service.gaps.is_empty()
+                    || !service.files.iter().all(is_identified)
             }
             Self::Processes(_) | Self::Vulnerability(_) => true,
         }
     }
-}
-
-/// The name of a file without its version, or the digest that a packager has added.
-fn stem(file: &LoadedFile) -> &str {
-    file.name().split(['.', '-']).next().unwrap_or_default()
 }
 
 pub(super) fn unknown(word: &str) -> Failure {
@@ -133,23 +124,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_name_of_a_component_includes_unidentified_files_that_may_have_it() {
-        let scope = Scope::Component("openssl".into(), ["libssl".into()].into());
-        for (path, reason, is_included) in [
-            ("/opt/libssl-3e69114b.so.1.1", "no record", true),
-            ("/opt/server", "it links OpenSSL statically", true),
-            ("/opt/libz.so", "no record", false),
-        ] {
-            let file = LoadedFile {
-                path: path.into(),
-                gaps: vec![Gap::new(path, reason, "")],
-                ..LoadedFile::default()
-            };
-            assert_eq!(
-                scope.includes(&Service { files: vec![file], ..Service::default() }),
-                is_included,
-                "{path}"
-            );
-        }
+    fn the_name_of_a_component_includes_all_that_is_unidentified() {
+        let includes = |files, gaps| {
+            Scope::Component("log4j-core".into()).includes(&Service { files, gaps, ..Service::default() })
+        };
+        let (file, gaps) = (LoadedFile::default(), vec![Gap::new("org.apache.logging", "no record", "")]);
+        assert!(!includes(vec![file.clone()], Vec::new()));
+        assert!(includes(vec![LoadedFile { gaps: gaps.clone(), ..file.clone() }], Vec::new()));
+        assert!(includes(vec![file], gaps) && includes(Vec::new(), Vec::new()));
     }
 }
