@@ -55,6 +55,39 @@ struct History<'a> {
     entries: BTreeMap<&'a str, Vec<&'a Entry>>,
 }
 
+/// The vulnerabilities that a release could bring to a program. Many fixes share a release, so each is looked up once.
+#[derive(Default)]
+struct Hazards<'a> {
+    /// The advisories that don't apply to the running version.
+    packages: Vec<&'a Package>,
+    /// The recipes that call the running version unaffected.
+    recipes: Vec<&'a Recipe>,
+    next_fixes: BTreeMap<String, Option<&'a str>>,
+    beginnings: BTreeMap<String, bool>,
+}
+
+impl<'a> Hazards<'a> {
+    fn next_fix(&mut self, version: &str) -> Option<&'a str> {
+        *self
+            .next_fixes
+            .entry(version.to_owned())
+            .or_insert_with(|| next_fix(self.packages.iter().copied(), version))
+    }
+
+    fn begins_with(&mut self, release: &str) -> bool {
+        let begins = || self.packages.iter().any(|package| package.begins_with(release));
+        *self.beginnings.entry(release.to_owned()).or_insert_with(begins)
+    }
+}
+
+/// The fixed version of the first of these advisories that applies to a version.
+fn next_fix<'a>(mut packages: impl Iterator<Item = &'a Package>, version: &str) -> Option<&'a str> {
+    packages.find_map(|package| match package.standing(version) {
+        Ok(Standing::FixedIn(next)) => Some(next),
+        _ => None,
+    })
+}
+
 impl Advisories {
     /// The same for all spellings of a name. It leaves out the group, which a jar may not record.
     pub fn key(name: &str) -> String {
@@ -120,6 +153,20 @@ impl Advisories {
 
     /// Judges a component of a file, and the versions to which live patches have raised it.
     pub fn matches(&self, ecosystem: &str, component: &Component, file: &LoadedFile) -> Matches {
+        self.judge(ecosystem, component, file, true)
+    }
+
+    /// The findings of [`Self::matches`], without the cost of locating each fix.
+    pub fn findings(
+        &self,
+        ecosystem: &str,
+        component: &Component,
+        file: &LoadedFile,
+    ) -> Vec<ComponentFinding> {
+        self.judge(ecosystem, component, file, false).findings
+    }
+
+    fn judge(&self, ecosystem: &str, component: &Component, file: &LoadedFile, locates: bool) -> Matches {
         let group = |name: &str| name.split_once(':').unwrap_or_default().0.to_ascii_lowercase();
         let (mut histories, mut matches) = (BTreeMap::new(), Matches::default());
         for entry in self.entries.get(&Self::key(&component.name)).into_iter().flatten() {
@@ -140,14 +187,19 @@ impl Advisories {
             }
         }
         for (name, history) in histories {
-            history.judge(&Component { name: name.clone(), ..component.clone() }, file, &mut matches);
+            history.judge(
+                &Component { name: name.clone(), ..component.clone() },
+                file,
+                locates,
+                &mut matches,
+            );
         }
         matches
     }
 }
 
-impl History<'_> {
-    fn judge(&self, from: &Component, file: &LoadedFile, matches: &mut Matches) {
+impl<'a> History<'a> {
+    fn judge(&self, from: &Component, file: &LoadedFile, locates: bool, matches: &mut Matches) {
         let mut running = self.impacts(from, &mut matches.gaps);
         for (id, impact) in &mut running {
             // A recipe speaks only for the versions that it serves, which a patch may have left.
@@ -200,13 +252,16 @@ impl History<'_> {
             });
         }
         matches.introduced.extend(left.into_keys().filter(|id| !running.contains_key(id)));
-        let locate = |id: &String| {
-            let release = self
-                .last_fix(all.clone().filter(|(_, (other, _))| *other == id).map(|(_, (_, impact))| impact));
-            Some((id.clone(), self.locate(id, release.or(to.clone())?, from, &running, file.linked.as_ref())))
+        let mut hazards = self.hazards(from, &running);
+        let mut locate = |id: &String| {
+            let release = self.last_fix(versions.iter().filter_map(|(_, impacts)| impacts.get(id)));
+            Some((
+                id.clone(),
+                self.locate(id, release.or(to.clone())?, from, &mut hazards, file.linked.as_ref()),
+            ))
         };
         for (to, holes) in steps {
-            let fixes = holes.iter().filter(|_| to.is_some()).filter_map(locate).collect();
+            let fixes = holes.iter().filter(|_| locates && to.is_some()).filter_map(&mut locate).collect();
             matches.steps.push(Step { from: from.clone(), to, holes, fixes });
         }
     }
@@ -223,37 +278,44 @@ impl History<'_> {
         !is_fixed_since && (file.raised.contains(source) || fixes.contains(&source) || begins())
     }
 
+    fn hazards(&self, from: &Component, running: &BTreeMap<String, Impact>) -> Hazards<'a> {
+        let absent = self.entries.iter().filter(|(id, _)| !running.contains_key(**id));
+        let recipes = running.keys().filter_map(|id| self.advisories.recipe(id, from));
+        Hazards {
+            packages: absent
+                .flat_map(|(_, entries)| entries.iter().copied())
+                .map(|entry| &entry.package)
+                .collect(),
+            recipes: recipes.filter(|recipe| recipe.not_affected.is_some()).collect(),
+            ..Hazards::default()
+        }
+    }
+
     fn locate(
         &self,
         id: &str,
         release: String,
         from: &Component,
-        running: &BTreeMap<String, Impact>,
+        hazards: &mut Hazards<'a>,
         linked: Option<&Linked>,
     ) -> FixLocation {
-        let others = self.entries.iter().filter(|(other, _)| **other == id || !running.contains_key(**other));
-        let others: Vec<_> = others.flat_map(|(_, entries)| entries).map(|entry| &entry.package).collect();
+        let packages = || self.entries[id].iter().map(|entry| &entry.package);
         let mut version = release.clone();
         for _ in 0..HOPS_MAX {
-            let next = others.iter().find_map(|package| match package.standing(&version) {
-                Ok(Standing::FixedIn(next)) => Some(next),
-                _ => None,
-            });
-            let Some(next) = next else { break };
+            let Some(next) = next_fix(packages(), &version).or_else(|| hazards.next_fix(&version)) else {
+                break;
+            };
             next.clone_into(&mut version);
         }
-        let packages = || self.entries[id].iter().map(|entry| &entry.package);
         let agrees = |package: &Package| match package.standing(&from.version) {
             Ok(Standing::FixedIn(other)) => compare(self.ecosystem, other, &release) == Some(Ordering::Equal),
             standing => standing == Ok(Standing::Unaffected),
         };
         // A release beyond the versions that a recipe calls unaffected may bring that vulnerability.
-        let mut recipes = running.keys().filter_map(|other| self.advisories.recipe(other, from));
-        let is_beyond =
-            recipes.any(|recipe| recipe.not_affected.is_some() && !recipe.serves(&from.name, &release));
         let is_sound = packages().all(agrees)
-            && !is_beyond
-            && !others.iter().any(|package| package.begins_with(&release));
+            && hazards.recipes.iter().all(|recipe| recipe.serves(&from.name, &release))
+            && !packages().any(|package| package.begins_with(&release))
+            && !hazards.begins_with(&release);
         let imports = || packages().flat_map(|package| &package.imports);
         let has_symbols = imports().all(|import| !import.symbols.is_empty());
         let symbols = imports().filter(|_| has_symbols).flat_map(|import| &import.symbols);

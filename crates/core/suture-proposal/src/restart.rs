@@ -197,7 +197,7 @@ impl<'a> Planner<'a> {
         let all: Vec<_> = all.filter(|(_, component)| component.ecosystem == Ecosystem::Maven).collect();
         // Only advisories name the group of a jar without a record. The download proves the guess for its siblings.
         let advised = |(file, component): &(&LoadedFile, &'a Component)| {
-            let finding = self.advisories.matches("Maven", component, file).findings.pop()?;
+            let finding = self.advisories.findings("Maven", component, file).pop()?;
             Some((&component.version, finding.component.name.split_once(':')?.0.to_owned()))
         };
         let groups: BTreeMap<_, _> = all.iter().filter_map(advised).collect();
@@ -274,7 +274,7 @@ impl<'a> Planner<'a> {
         let unpatched =
             LoadedFile { linked: file.linked.clone().filter(|_| other.is_none()), ..LoadedFile::default() };
         let component = Component { version: other.unwrap_or(&from.version).clone(), ..from.clone() };
-        let findings = self.advisories.matches(self.registry(), &component, &unpatched).findings.into_iter();
+        let findings = self.advisories.findings(self.registry(), &component, &unpatched).into_iter();
         let affecting = findings.filter_map(|finding| match finding.impact {
             Impact::NotAffected(_) => None,
             Impact::FixedIn(to) => Some((finding.id, Some(to))),
