@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares `suture fix --dry-run` with `govulncheck -mode=binary`: findings, time and memory.
+"""Compares `suture fix --dry-run` with `govulncheck -mode=binary`: findings, CPU time and memory.
 
 Usage, as root: benches/scan.py SUTURE ADVISORIES PROGRAM...
 ADVISORIES is a directory with the files GO-*.json of Go's vulnerability database. govulncheck must be in PATH.
@@ -14,7 +14,6 @@ import statistics
 import subprocess
 import sys
 import tempfile
-import time
 import zipfile
 from pathlib import Path
 from typing import Any, Iterator
@@ -46,30 +45,31 @@ def write_database(directory: Path, advisories: list[Json]) -> None:
     (directory / "index/db.json").write_text(json.dumps({"modified": advisories[-1]["modified"]}))
 
 
-def measure(command: list[str]) -> tuple[str, str]:
-    """The output, and the median time with the peak memory. A child of this process would inherit its peak."""
+def measure(command: list[str], rounds: int = ROUNDS) -> tuple[str, str]:
+    """The output, and the median CPU time with the peak memory. A child of this process would inherit its peak."""
     times, peak = [], 0
-    for _ in range(ROUNDS):
-        began = time.monotonic()
-        result = subprocess.run(["time", "--format=%M", *command], capture_output=True, text=True, check=False)
-        times.append(time.monotonic() - began)
-        peak = max(peak, int(result.stderr.split()[-1]))
+    for _ in range(rounds):
+        result = subprocess.run(["time", "--format=%U %S %M", *command], capture_output=True, text=True, check=False)
+        user, system, memory = result.stderr.split()[-3:]
+        times.append(float(user) + float(system))
+        peak = max(peak, int(memory))
     return result.stdout, f"{statistics.median(times):.2f} s, {peak >> 10} MiB, exit code {result.returncode}"
 
 
 def messages(stream: str) -> Iterator[Json]:
-    while stream := stream.lstrip():
-        message, end = json.JSONDecoder().raw_decode(stream)
-        stream = stream[end:]
+    end = 0
+    while (start := stream.find("{", end)) >= 0:
+        message, end = json.JSONDecoder().raw_decode(stream, start)
         yield message
 
 
-def compare(suture: str, program: str, work: Path) -> None:
+def compare(suture: str, program: str, work: Path, unread: list[int]) -> None:
+    """The first scan of each `unread` archive reads all of it, and writes an index."""
     with subprocess.Popen([program], cwd=work) as process:
         process.send_signal(signal.SIGSTOP)
         scan = [suture, "fix", str(process.pid), "--dry-run", "--json", "--advisories"]
-        # `fix` waits for a process that has just started.
-        subprocess.run([*scan, f"{work}/1"], capture_output=True, check=False)
+        for copies in unread:
+            print(f"first scan of {copies} times the advisories: {measure([*scan, f'{work}/{copies}'], rounds=1)[1]}")
         output, cost = measure([*scan, f"{work}/1"])
         _, tenfold = measure([*scan, f"{work}/10"])
         process.kill()
@@ -94,7 +94,7 @@ def main() -> None:
         sys.exit(__doc__)
     if os.getpid() != 1:
         os.execvp("unshare", ["unshare", "-pfmn", "--kill-child", "--mount-proc", sys.executable, *sys.argv])
-    for directory in ["/etc/apt", "/var/lib/apt", "/var/cache/apt"]:
+    for directory in ["/etc/apt", "/var/lib/apt", "/var/cache"]:
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", directory], check=True)
     suture, folder, *programs = map(os.path.realpath, sys.argv[1:])
     advisories = [json.loads(file.read_text()) for file in sorted(Path(folder).glob("GO-*.json"))]
@@ -102,11 +102,12 @@ def main() -> None:
         sys.exit(f"{folder} has no files GO-*.json")
     with tempfile.TemporaryDirectory() as name:
         work = Path(name)
+        os.environ["SUTURE_STATE_DIR"] = f"{work}/state"
         write_database(work / "db", advisories)
         for copies in [1, 10]:
             write_archive(work / str(copies), advisories, copies)
-        for program in programs:
-            compare(suture, program, work)
+        for number, program in enumerate(programs):
+            compare(suture, program, work, [] if number else [1, 10])
 
 
 main()
