@@ -9,7 +9,7 @@ use suture_classfile::access::{STATIC, SYNTHETIC};
 use suture_classfile::{Class, Instruction, Member, Method, Value};
 use suture_delta::Delta;
 
-use crate::names::{self, CONSTRUCTOR, SUFFIX_START};
+use crate::names::{self, CONSTRUCTOR, INITIALISER, SUFFIX_START};
 use crate::numbered::erased;
 
 /// A method of an added class.
@@ -21,6 +21,8 @@ pub struct AddedMethod {
     pub is_of_object: bool,
     /// A digest of its code, and of all added code that it reaches.
     pub print: String,
+    /// Its name and such a digest, in which each patch's added fields count as the same.
+    pub source: (String, String),
 }
 
 /// Those of a delta, without the copies of `Link`.
@@ -40,7 +42,11 @@ pub fn methods(delta: &Delta) -> Vec<AddedMethod> {
     let described = all.list.iter().enumerate().map(|(index, (class, method))| AddedMethod {
         name: format!("{}.{}", class.name, method.name),
         is_of_object: method.access & STATIC == 0 && method.name != CONSTRUCTOR,
-        print: print(&bodies, index),
+        print: print(&bodies, index, |body| body.digest),
+        source: (
+            without_suffix(&format!("{}.{}", class.name, erased(&method.name))).replace(SUFFIX_START, ""),
+            print(&bodies, index, |body| body.plain_digest),
+        ),
     });
     described.collect()
 }
@@ -54,6 +60,8 @@ struct Methods<'c> {
 
 struct Body {
     digest: [u8; 32],
+    /// Without the suffix of its patch, even if it uses added fields.
+    plain_digest: [u8; 32],
     /// The indices of the methods that it leads to, in the order of its code.
     reached: Vec<usize>,
 }
@@ -82,7 +90,12 @@ impl Methods<'_> {
         }
         let head = (&class.name, &class.parent, &class.interfaces, method.access, erased(&method.name));
         let text = format!("{head:?} {} {:?} {:?}", method.descriptor, code.instructions, code.handlers);
-        Body { digest: Sha256::digest(if has_state { text } else { without_suffix(&text) }).into(), reached }
+        let plain_digest = Sha256::digest(without_suffix(&text)).into();
+        Body {
+            digest: if has_state { Sha256::digest(text).into() } else { plain_digest },
+            plain_digest,
+            reached,
+        }
     }
 
     fn of_class(&self, name: &str) -> std::ops::Range<usize> {
@@ -101,7 +114,10 @@ impl Methods<'_> {
         if class.file.access & SYNTHETIC == 0 || member.name == CONSTRUCTOR {
             reached.extend(methods.clone());
         }
-        class.field(&member.name, &member.descriptor).is_some_and(|field| field.access & STATIC != 0)
+        let is_state =
+            class.field(&member.name, &member.descriptor).is_some_and(|field| field.access & STATIC != 0);
+        reached.extend(methods.clone().filter(|index| is_state && self.list[*index].1.name == INITIALISER));
+        is_state
     }
 }
 
@@ -114,11 +130,11 @@ fn without_suffix(text: &str) -> String {
         .collect()
 }
 
-fn print(bodies: &[Body], first: usize) -> String {
+fn print(bodies: &[Body], first: usize, digest_of: fn(&Body) -> [u8; 32]) -> String {
     let (mut digest, mut order, mut places) = (Sha256::new(), vec![first], BTreeMap::from([(first, 0)]));
     let mut done = 0;
     while let Some(body) = order.get(done).map(|index| &bodies[*index]) {
-        digest.update(body.digest);
+        digest.update(digest_of(body));
         for next in &body.reached {
             let place = places.entry(*next).or_insert_with(|| {
                 order.push(*next);

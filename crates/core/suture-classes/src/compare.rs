@@ -1,26 +1,29 @@
 //! Compares two jars from start to end.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use sha2::{Digest as _, Sha256};
 use suture_change::{Comparison, DataAction, Options};
 use suture_classfile::access::STATIC;
-use suture_classfile::{Class, shown};
+use suture_classfile::{Class, encoded, shown};
 use suture_delta::RefusalCode::{NoDifference, UnreadableCode, UnrelatedBuilds};
 use suture_delta::Report;
+use suture_delta::jvm::Fact;
 use suture_delta::model::{BuildKind, BuildRef, Range};
 use suture_delta::report::Verdict;
 use suture_text::page::listed;
 
+use crate::contents::{self, Contents};
 use crate::findings::{Findings, RESTART};
 use crate::jar::{Jar, JarError, is_class, on_class_path};
-use crate::lower::Plan;
+use crate::lower::{Lowered, Plan};
+use crate::moved_steps::Copied;
 use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
 use crate::{
-    coroutines, emit, fields, forwarding, linkage, lower, moved_steps, names, numbered, removed, report,
-    resources, selection, shapes, stacking, state,
+    coroutines, emit, fields, forwarding, helpers, linkage, lower, moved_steps, names, numbered, removed,
+    report, resources, selection, shapes, stacking, state,
 };
 
 /// What is compared.
@@ -31,6 +34,9 @@ pub struct Input<'i> {
 
     /// Gives the file of a class outside the jars, by a name such as `java/util/List`.
     pub library: Library<'i>,
+
+    /// The same, from the new versions of the jars that `library` has.
+    pub new_library: Library<'i>,
 }
 
 /// Compares two jars. An error comes with the index of its jar.
@@ -39,10 +45,9 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         let jar = Jar::open(input.jars[side], input.jars[side].len() as u64)?;
         classes(&jar).map(|classes| (jar, classes))
     };
-    let ((old_jar, old), (new_jar, new)) =
+    let ((old_jar, mut old), (new_jar, new)) =
         (open(0).map_err(|error| (0, error))?, open(1).map_err(|error| (1, error))?);
-    let mut findings =
-        Findings { options, refusals: Vec::new(), notes: BTreeSet::new(), conditions: BTreeMap::new() };
+    let mut findings = Findings::new(options);
     if !old.keys().any(|name| new.contains_key(name)) {
         findings.refuse(
             UnrelatedBuilds,
@@ -53,7 +58,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         );
         return Ok(refused(Report::default(), findings));
     }
-    let new = chosen(&old, new, &mut findings);
+    let mut new = chosen(&old, new, &mut findings);
     let builds = [(&old_jar, &options.names.0), (&new_jar, &options.names.1)].map(|(jar, name)| BuildRef {
         build_id: jar.build_id(),
         name: name.clone(),
@@ -70,7 +75,6 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     );
     let suffix = format!("{}{}", names::SUFFIX_START, hex::encode(&Sha256::digest(identity)[..4]));
     let unwritable = |error: suture_classfile::Error| (1, JarError::Archive(error.to_string()));
-    let new = renaming(&old, &new, &suffix, &mut findings).apply(&new).map_err(unwritable)?;
     let nested = nested(&old_jar);
     let library = |name: &str| {
         nested
@@ -78,7 +82,9 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
             .find_map(|jar| jar.read(&format!("{name}.class")).ok())
             .or_else(|| (input.library)(name))
     };
-    let versions = Versions::new(old, new, &library);
+    let foreign = helpers::copy([&mut old, &mut new], [&library, input.new_library], &mut findings);
+    let (renaming, copied) = renaming(&old, &new, &suffix, &mut findings);
+    let versions = Versions::new(old, renaming.apply(&new).map_err(unwritable)?, &library);
     let releases = [&old_jar, &new_jar].map(|jar| jar.maven_record()?.remove("version"));
     shapes::check(&versions, releases[0].as_deref().zip(releases[1].as_deref()), &mut findings);
     let plan = Plan {
@@ -87,28 +93,19 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         suffix: &suffix,
         gained: versions.gained(),
         forwarded: forwarding::forwarded(&versions, &mut findings),
+        copied,
         starts: fields::starts(&versions, &mut findings),
         messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
     };
     coroutines::check(&versions, &mut findings);
     removed::check(&versions, &mut findings);
     linkage::check([&old_jar, &new_jar], &versions, &mut findings);
-    state::check(&versions, &plan.starts, &mut findings);
+    let results = state::check(&versions, &plan.starts, &mut findings);
     let mut lowered = lower::lower(&plan, &mut findings);
     stacking::cover_bases(&versions, &builds[0], &mut lowered, &mut findings);
     let mut report = report::describe(&versions, &lowered, &mut findings);
-    for name in lowered.hosts.keys() {
-        let path = format!("/{}.class", shown(name));
-        if old_jar.names().any(|own| own.starts_with("META-INF/versions/") && own.ends_with(&path)) {
-            findings.refuse(
-                UnreadableCode,
-                Some(&versions.old[name]),
-                &names::class(name),
-                "the jar has other versions of it for newer JVMs",
-                RESTART,
-            );
-        }
-    }
+    add_waiting_hosts(&versions, &mut lowered, &findings);
+    check_hosts(&old_jar, &foreign, (&versions, &lowered), &mut findings);
     if lowered.changed.is_empty() && findings.refusals.is_empty() {
         findings.refuse(
             NoDifference,
@@ -126,9 +123,45 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     let conditions = findings.take_conditions();
     report::describe_conditions(&conditions, &mut report, &mut findings);
     report.notes = findings.notes.into_iter().collect();
-    let delta =
+    let mut delta =
         emit::delta(&versions, lowered, conditions, builds, report.clone(), options).map_err(unwritable)?;
+    let lists = [(contents::SECTION, Contents::of_jar(&old_jar).write()), (state::SECTION, results)];
+    for (name, list) in lists.into_iter().filter(|(_, list)| !list.is_empty()) {
+        emit::store(&mut delta.sections, &mut delta.symbols, name.to_owned(), list);
+    }
     Ok(Comparison { report, delta: Some(delta) })
+}
+
+/// A JVM stops new calls only in the methods of hosts, so a class whose calls a switch waits for becomes one.
+fn add_waiting_hosts(versions: &Versions<'_>, lowered: &mut Lowered, findings: &Findings<'_>) {
+    for (_, facts, _) in findings.conditions.keys() {
+        if let [Fact::Running(class, _)] = &facts[..]
+            && let Some(class) = versions.old.get(&encoded(class))
+            && let Ok(bytes) = class.file.clone().write()
+        {
+            lowered.hosts.entry(class.name.clone()).or_insert(bytes);
+        }
+    }
+}
+
+/// Refuses the hosts of which a JVM may have loaded another file. `foreign` has the classes of other jars.
+fn check_hosts(
+    jar: &Jar<&[u8]>,
+    foreign: &BTreeSet<String>,
+    (versions, lowered): (&Versions<'_>, &Lowered),
+    findings: &mut Findings<'_>,
+) {
+    for name in lowered.hosts.keys() {
+        let path = format!("/{}.class", shown(name));
+        let message = if foreign.contains(name) {
+            "it is in another jar, and would have to change"
+        } else if jar.names().any(|own| own.starts_with("META-INF/versions/") && own.ends_with(&path)) {
+            "the jar has other versions of it for newer JVMs"
+        } else {
+            continue;
+        };
+        findings.refuse(UnreadableCode, Some(&versions.old[name]), &names::class(name), message, RESTART);
+    }
 }
 
 /// The libraries of an application's own classes.
@@ -167,11 +200,16 @@ fn chosen(old: &Classes, mut new: Classes, findings: &mut Findings<'_>) -> Class
     new
 }
 
-fn renaming<'s>(old: &Classes, new: &Classes, suffix: &'s str, findings: &mut Findings<'_>) -> Renaming<'s> {
+fn renaming<'s>(
+    old: &Classes,
+    new: &Classes,
+    suffix: &'s str,
+    findings: &mut Findings<'_>,
+) -> (Renaming<'s>, Copied) {
     let mut renaming = Renaming::new(suffix);
     numbered::renumber(old, new, &mut renaming);
     renaming.restyled_methods(old, new);
-    moved_steps::separate(old, new, &mut renaming, findings);
+    let copied = moved_steps::separate(old, new, &mut renaming, findings);
     for (given, action) in &findings.options.data {
         let fields = new.values().flat_map(|class| class.fields.iter().map(move |own| (&class.name, own)));
         let mut meant = fields
@@ -195,7 +233,7 @@ fn renaming<'s>(old: &Classes, new: &Classes, suffix: &'s str, findings: &mut Fi
         };
         findings.notes.insert(format!("{} {what}", names::member(class, &field.name)));
     }
-    renaming
+    (renaming, copied)
 }
 
 fn refused(report: Report, findings: Findings<'_>) -> Comparison {

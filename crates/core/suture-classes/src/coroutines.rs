@@ -52,11 +52,9 @@ pub(crate) fn check(versions: &Versions<'_>, findings: &mut Findings<'_>) {
                     "has coroutines that began in the old code",
                 );
             } else {
-                findings.refuse_if(
-                    vec![Fact::Initialised(class)],
-                    &symbol,
-                    "would resume a suspended coroutine at the wrong place",
-                );
+                let why = "would resume a suspended coroutine at the wrong place";
+                findings.refuse_revert_if(vec![Fact::Objects(class.clone())], &symbol, why);
+                findings.refuse_if(vec![Fact::Initialised(class)], &symbol, why);
             }
         }
     }

@@ -11,6 +11,26 @@ use suture_delta::{Delta, Report};
 use crate::lower::Lowered;
 use crate::versions::{Versions, lineage};
 
+/// Adds a section, and returns its symbol.
+pub(crate) fn store(
+    sections: &mut Vec<Section>,
+    symbols: &mut Vec<Symbol>,
+    name: String,
+    data: Vec<u8>,
+) -> u32 {
+    let (section, size) = (sections.len() as u32, data.len() as u64);
+    symbols.push(Symbol { name: name.clone(), section, offset: 0, size, kind: SymbolKind::Object });
+    sections.push(Section {
+        name,
+        kind: SectionKind::ReadOnly,
+        align: 1,
+        data,
+        size,
+        relocations: Vec::new(),
+    });
+    symbols.len() as u32 - 1
+}
+
 pub(crate) fn delta(
     versions: &Versions<'_>,
     lowered: Lowered,
@@ -20,25 +40,8 @@ pub(crate) fn delta(
     options: &Options,
 ) -> Result<Delta, Error> {
     let (mut sections, mut symbols) = (Vec::new(), Vec::new());
-    let mut store = |side: &str, name: &str, data: Vec<u8>| {
-        let (index, size, name) =
-            (sections.len() as u32, data.len() as u64, format!("{side}/{}.class", shown(name)));
-        symbols.push(Symbol {
-            name: name.clone(),
-            section: index,
-            offset: 0,
-            size,
-            kind: SymbolKind::Object,
-        });
-        sections.push(Section {
-            name,
-            kind: SectionKind::ReadOnly,
-            align: 1,
-            data,
-            size,
-            relocations: Vec::new(),
-        });
-        index
+    let mut store_class = |side: &str, name: &str, data: Vec<u8>| {
+        store(&mut sections, &mut symbols, format!("{side}/{}.class", shown(name)), data)
     };
     let above = |name: &str| -> BTreeSet<String> {
         lineage(name, &|name| versions.new.get(name).cloned()).into_iter().map(|(name, _)| name).collect()
@@ -57,15 +60,15 @@ pub(crate) fn delta(
         };
         hosts.push(HostClass {
             name: shown(&name),
-            old: store("old", &name, versions.old[&name].file.clone().write()?),
-            new: store("new", &name, bytes),
+            old: store_class("old", &name, versions.old[&name].file.clone().write()?),
+            new: store_class("new", &name, bytes),
             after_load: those(&|supertypes| supertypes.contains(&name)),
             after_link: those(&|supertypes| supertypes.iter().any(is_below)),
         });
     }
     let added = added.into_iter().map(|(supertypes, name, bytes)| AddedClass {
         extends_old: supertypes.iter().any(|own| versions.old.contains_key(own)),
-        content: store("new", &name, bytes),
+        content: store_class("new", &name, bytes),
         name: shown(&name),
     });
     let kind = suture_delta::Kind::Jar(Box::new(Classes { hosts, added: added.collect(), conditions }));

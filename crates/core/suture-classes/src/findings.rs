@@ -19,7 +19,11 @@ pub(crate) struct Findings<'o> {
     pub(crate) conditions: BTreeMap<(String, Vec<Fact>, bool), String>,
 }
 
-impl Findings<'_> {
+impl<'o> Findings<'o> {
+    pub(crate) fn new(options: &'o Options) -> Self {
+        Self { options, refusals: Vec::new(), notes: BTreeSet::new(), conditions: BTreeMap::new() }
+    }
+
     pub(crate) fn refuse(
         &mut self,
         code: RefusalCode,
@@ -74,6 +78,12 @@ impl Findings<'_> {
 
     /// Has the patch refused by each JVM with these facts.
     pub(crate) fn refuse_if(&mut self, facts: Vec<Fact>, symbol: &str, why: &str) {
+        self.condition(facts, symbol, why, true);
+    }
+
+    /// Has the revert of the patch refused by each JVM with these facts.
+    pub(crate) fn refuse_revert_if(&mut self, mut facts: Vec<Fact>, symbol: &str, why: &str) {
+        facts.insert(0, Fact::Reverting);
         self.condition(facts, symbol, why, true);
     }
 

@@ -10,6 +10,7 @@
 //! into a *companion* class.
 //!
 //! `state`, `removed`, `moved_steps`, `coroutines` and `linkage` find what only a process can decide, and give the delta its *conditions*.
+//! `contents`, `successors` and `state::callers` fit a finished delta to one process.
 //!
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
@@ -18,6 +19,7 @@ pub mod added;
 mod calls;
 pub mod class_path;
 mod compare;
+mod contents;
 pub mod copies;
 mod coroutines;
 mod emit;
@@ -25,6 +27,7 @@ mod fields;
 mod findings;
 mod forwarding;
 pub mod graft;
+mod helpers;
 mod initialiser;
 pub mod jar;
 mod linkage;
@@ -40,8 +43,12 @@ mod selection;
 mod shapes;
 mod stacking;
 mod state;
+mod successors;
 mod versions;
 
 pub use calls::calls_changed_code;
 pub use compare::{Input, compare};
+pub use contents::Contents;
 pub use linkage::link_conditions;
+pub use state::ChangedResults;
+pub use successors::with_fresh_names;

@@ -8,6 +8,7 @@ use suture_delta::Delta;
 use suture_delta::RefusalCode::{TypeLayoutChanged, UnresolvedReference};
 use suture_delta::jvm::{Condition, Fact};
 
+use crate::contents::Contents;
 use crate::findings::Findings;
 use crate::jar::Jar;
 use crate::names::{self, CONSTRUCTOR, SUFFIX_START, package};
@@ -131,7 +132,7 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
     let packages: BTreeSet<_> =
         old.iter().flat_map(types).map(package).filter(|name| !name.starts_with("java/")).collect();
     let known_types: BTreeSet<_> = old.iter().flat_map(types).collect();
-    let mut all = BTreeMap::new();
+    let (contents, mut all) = (Contents::of(delta), BTreeMap::new());
     for class in new.values() {
         let function = names::class(class.name.split(SUFFIX_START).next().unwrap_or_default());
         let mut refuse = |fact: Fact, why: String| {
@@ -153,9 +154,12 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
         }
         let java = class.file.version.0.saturating_sub(VERSION_OFFSET);
         refuse(Fact::JavaBefore(java), format!("is compiled for Java {java}, and the JVM is older"));
-        for name in types(class).filter(|name| {
-            !(new.contains_key(*name) || known_types.contains(name) || packages.contains(package(name)))
-        }) {
+        let outside =
+            types(class).filter(|name| !known_types.contains(name) && !packages.contains(package(name)));
+        // A loader that has closed the jar finds only the classes that it has loaded.
+        let inside = new_types(class, old.iter().find(|host| host.name == class.name));
+        let inside = inside.filter(|name| contents.has(&shown(name)));
+        for name in outside.filter(|name| !new.contains_key(*name)).chain(inside) {
             refuse(
                 Fact::LacksClass(shown(name)),
                 format!("uses {}, which the process doesn't have", names::class(name)),
@@ -186,15 +190,14 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
 
 /// The classes that the JVM loads for the code of a class.
 fn types(class: &Class) -> impl Iterator<Item = &str> {
-    let codes = || class.methods.iter().flat_map(|method| &method.code);
-    let named = codes().flat_map(|code| &code.instructions).filter_map(|instruction| match instruction {
-        Instruction::Type(_, name) | Instruction::Load(Value::Class(name)) => Some(name),
-        _ => None,
-    });
-    let caught = codes().flat_map(|code| &code.handlers).flat_map(|handler| &handler.class);
-    let all = named
-        .chain(caught)
-        .chain(class.supertypes())
-        .chain(names::uses_in(class).map(|(_, used)| &used.owner));
-    all.map(String::as_str).filter(|name| !name.starts_with('['))
+    class.methods.iter().flat_map(names::types).chain(class.supertypes().map(String::as_str))
+}
+
+/// The classes that a method of `class` uses, and its old version did not.
+fn new_types<'c>(class: &'c Class, old: Option<&'c Class>) -> impl Iterator<Item = &'c str> {
+    class.methods.iter().flat_map(move |method| {
+        let before = old.and_then(|old| old.method(&method.name, &method.descriptor));
+        let known: BTreeSet<_> = before.into_iter().flat_map(names::types).collect();
+        names::types(method).filter(move |name| !known.contains(name))
+    })
 }

@@ -33,7 +33,7 @@ pub(crate) fn lower(plan: &Plan<'_>, findings: &mut Findings<'_>) -> Lowered {
     let (versions, suffix, mut lowered) = (plan.versions, plan.suffix, Lowered::default());
     for class in versions.new.values() {
         let mut bridges = Bridges::new(&class.name, suffix);
-        let mut site = Site { plan, class, is_moved: false, bridges: &mut bridges };
+        let mut site = Site { plan, class, is_moved: false, copies: Vec::new(), bridges: &mut bridges };
         let done = match versions.old.get(&class.name) {
             Some(old) => host(old, &mut site, &mut lowered, findings),
             None => newcomer(&mut site).and_then(|file| lowered.add(file)),
@@ -114,7 +114,7 @@ fn host(
             Some(code) => (Some(code), "code"),
             None => (inherited(site, method, findings), "it is removed, and calls the inherited one"),
         };
-        let code = source.map_or_else(|| Ok(before.clone()), |code| site.lower(&code))?;
+        let code = source.map_or_else(|| Ok(before.clone()), |code| site.lower_body(method, &code))?;
         let why = if code == *before { "it stands in for a new constructor" } else { why };
         let code = constructors::with_added(site, old, method, code)?;
         if code != *before {

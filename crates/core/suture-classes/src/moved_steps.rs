@@ -1,10 +1,11 @@
 //! Finds methods that a fix changes together, so that a call which is under way must not run half of each version.
 //!
 //! A private callee gets a fresh name, which keeps old frames on its old code. Otherwise the switch waits for the callers.
+//! A revert waits too, unless the new caller can call a copy of the new callee, which stays.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_classfile::access::{PRIVATE, SYNCHRONIZED, SYNTHETIC};
+use suture_classfile::access::{FINAL, PRIVATE, PROTECTED, PUBLIC, STATIC, SYNCHRONIZED, SYNTHETIC};
 use suture_classfile::opcode::{INVOKEVIRTUAL, MONITORENTER, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Class, Instruction, Method, Value, shown};
 use suture_delta::jvm::Fact;
@@ -25,12 +26,15 @@ type Declared<'c> = (&'c Class, &'c Method);
 /// How much more often the new version of a method takes each step.
 type Steps<'c> = BTreeMap<(&'c str, &'c str), i32>;
 
+/// By caller, the methods whose copies in their companions it calls. Each is named by class, name and descriptor.
+pub(crate) type Copied = BTreeMap<[String; 3], BTreeSet<[String; 3]>>;
+
 pub(crate) fn separate(
     old: &Classes,
     new: &Classes,
     renaming: &mut Renaming<'_>,
     findings: &mut Findings<'_>,
-) {
+) -> Copied {
     let mut changed = Vec::new();
     for (before, after) in changed_pairs(old, new) {
         for method in before.methods.iter().filter(|method| method.name != names::INITIALISER) {
@@ -76,18 +80,75 @@ pub(crate) fn separate(
             pairs.extend(called.iter().filter(|_| called.len() > 1).map(|half| ((&**class, method), **half)));
         }
     }
-    for ((class, outer), callee @ (owner, inner)) in pairs {
+    keep_apart([old, new], &pairs, renaming, findings)
+}
+
+/// `pairs` has each caller with its callee.
+fn keep_apart(
+    [old, new]: [&Classes; 2],
+    pairs: &[(Declared<'_>, Declared<'_>)],
+    renaming: &mut Renaming<'_>,
+    findings: &mut Findings<'_>,
+) -> Copied {
+    let key =
+        |(class, method): Declared<'_>| [&class.name, &method.name, &method.descriptor].map(String::clone);
+    let mut copied = Copied::new();
+    for &(caller @ (class, outer), callee @ (owner, inner)) in pairs {
         if can_be_renamed(new, callee) && calls(old, outer, callee, 1) {
             renaming.member([&owner.name, &inner.name, &inner.descriptor], None);
+            continue;
+        }
+        let (symbol, called) =
+            (names::member(&class.name, &outer.name), names::member(&owner.name, &inner.name));
+        let facts = vec![Fact::Running(shown(&class.name), shown(&outer.name))];
+        findings.refuse_if(
+            facts.clone(),
+            &symbol,
+            &format!("is running, and its old code must not call the new {called}"),
+        );
+        // A revert could not wait for the frames of a copy.
+        let is_caller = pairs.iter().any(|(other, _)| std::ptr::eq(other.1, inner));
+        if !is_caller && can_be_copied(new, caller, callee) == Some(true) {
+            copied.entry(key(caller)).or_default().insert(key(callee));
         } else {
-            let why = format!(
-                "is running, and its old code must not call the new {}",
-                names::member(&owner.name, &inner.name)
+            findings.refuse_revert_if(
+                facts,
+                &symbol,
+                &format!("is running, and its new code must not call the old {called}"),
             );
-            let facts = vec![Fact::Running(shown(&class.name), shown(&outer.name))];
-            findings.refuse_if(facts, &names::member(&class.name, &outer.name), &why);
         }
     }
+    copied
+}
+
+/// Whether the new caller reaches the callee only directly, and no override can take its place.
+fn can_be_copied(
+    new: &Classes,
+    (class, outer): Declared<'_>,
+    callee @ (owner, inner): Declared<'_>,
+) -> Option<bool> {
+    let fixed = |class: &str, name: &str, descriptor: &str| new.get(class)?.method(name, descriptor);
+    let (from, to) = (
+        fixed(&class.name, &outer.name, &outer.descriptor)?,
+        fixed(&owner.name, &inner.name, &inner.descriptor)?,
+    );
+    let namesakes = new.values().filter(|other| other.method(&inner.name, &inner.descriptor).is_some());
+    let is_exact = to.access & (STATIC | PRIVATE | FINAL) != 0
+        || owner.file.access & FINAL != 0
+        || to.access & (PUBLIC | PROTECTED) == 0 && namesakes.count() == 1;
+    let mut others = names::uses(from.code.as_ref()?)
+        .into_iter()
+        .filter_map(|(_, used)| fixed(&used.owner, &used.name, &used.descriptor));
+    Some(
+        is_exact
+            && from.code != outer.code
+            && !inner.name.starts_with('<')
+            && [(class, outer), callee]
+                .iter()
+                .all(|(class, own)| !is_numbered(own) && !is_numbered_class(&class.name))
+            && names::uses(to.code.as_ref()?).iter().all(|(_, used)| used.name != "lookup")
+            && !others.any(|other| calls(new, other, callee, DEPTH)),
+    )
 }
 
 /// The steps of a helper that only one jar has count for its caller.

@@ -102,6 +102,18 @@ pub(crate) fn uses_in(class: &Class) -> impl Iterator<Item = (u8, &Member)> {
     class.methods.iter().flat_map(|method| &method.code).flat_map(uses)
 }
 
+/// The classes that the JVM loads for the code of a method.
+pub(crate) fn types(method: &Method) -> impl Iterator<Item = &str> {
+    let codes = || method.code.iter();
+    let named = codes().flat_map(|code| &code.instructions).filter_map(|instruction| match instruction {
+        Instruction::Type(_, name) | Instruction::Load(Value::Class(name)) => Some(name),
+        _ => None,
+    });
+    let caught = codes().flat_map(|code| &code.handlers).flat_map(|handler| &handler.class);
+    let owners = codes().flat_map(uses).map(|(_, used)| &used.owner);
+    named.chain(caught).chain(owners).map(String::as_str).filter(|name| !name.starts_with('['))
+}
+
 pub(crate) fn of_handle(kind: u8) -> u8 {
     OF_HANDLES.get(usize::from(kind).wrapping_sub(1)).copied().unwrap_or(0)
 }

@@ -81,17 +81,23 @@ pub(crate) fn describe_conditions(
     findings: &mut Findings<'_>,
 ) {
     for group in conditions.chunk_by(|one, next| one.function == next.function) {
+        let is_result = |own: &&Condition| !own.refuses && !matches!(own.facts[..], [Fact::Reflected(_)]);
         if let Some(Condition { function, why, .. }) =
-            group.iter().filter(|condition| !condition.refuses).min_by_key(|condition| condition.why.len())
+            group.iter().filter(is_result).min_by_key(|condition| condition.why.len())
         {
             report.already_run.push(AlreadyRun { function: function.clone(), why: why.clone() });
         }
-        // Nearly each new member has a condition on proxies or on other patches, which seldom holds.
+        // Nearly each new member has a condition on proxies, loaders or other patches, which seldom holds.
         let is_likely = |condition: &&Condition| {
             condition.refuses
                 && !matches!(
                     condition.facts[..],
-                    [Fact::Proxy(_) | Fact::AddedMethod(..) | Fact::AddedField(..)]
+                    [Fact::Proxy(_)
+                        | Fact::AddedMethod(..)
+                        | Fact::AddedField(..)
+                        | Fact::OtherLoader(_)
+                        | Fact::LacksMember(..)]
+                        | [Fact::Reverting, ..]
                 )
         };
         if let Some(Condition { function, why, .. }) = group.iter().find(is_likely) {

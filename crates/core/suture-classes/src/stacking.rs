@@ -1,6 +1,6 @@
 //! Lets a delta lie on top of others. It has all fixes, and a JVM takes each class from the topmost patch.
 
-use suture_classfile::{encoded, shown};
+use suture_classfile::encoded;
 use suture_delta::RefusalCode::StackMismatch;
 use suture_delta::model::BuildRef;
 
@@ -41,22 +41,6 @@ pub(crate) fn cover_bases(
                     names::class(&class.name)
                 ));
                 lowered.hosts.insert(class.name.clone(), bytes);
-            }
-        }
-        for (name, bytes) in &lowered.added {
-            if classes
-                .added
-                .iter()
-                .any(|own| own.name == shown(name) && base.delta.content(own.content) != Some(bytes))
-            {
-                let message = "the base patch has added another class of this name, which a JVM can't forget";
-                findings.refuse(
-                    StackMismatch,
-                    None,
-                    &names::class(name),
-                    message,
-                    "give the class another name in the fix",
-                );
             }
         }
         for field in meta.report.data.iter().filter(|own| own.writable) {

@@ -134,7 +134,7 @@ fn no_damaged_class_makes_the_comparison_panic() {
         let changed = jar(&changed);
         let jars = if round % 3 == 0 { [&changed[..], &sound] } else { [&sound[..], &changed] };
         let compared = suture_classes::compare(
-            suture_classes::Input { jars, library: &|_| None },
+            suture_classes::Input { jars, library: &|_| None, new_library: &|_| None },
             &suture_change::Options::default(),
         );
         deltas += usize::from(compared.is_ok_and(|own| own.delta.is_some()));
@@ -151,4 +151,22 @@ fn a_jar_that_would_unpack_past_the_limit_is_refused_by_its_directory() {
         Jar::open(&bytes[..], bytes.len() as u64).err(),
         Some(suture_classes::jar::JarError::TooLarge)
     );
+}
+
+#[test]
+fn a_stored_delta_keeps_its_lists_and_the_facts_about_reverts_loaders_and_reflection() {
+    use suture_delta::jvm::Fact;
+    let delta =
+        suture_delta::format::read(include_bytes!("../../../../fixtures/released/jar-lists.delta")).unwrap();
+    let contents = suture_classes::Contents::of(&delta);
+    assert_eq!(["lib/Gate", "core/Text"].map(|class| contents.has(class)), [true, false]);
+    let results = str::from_utf8(delta.content_named("old/results").unwrap()).unwrap().replace('\0', " ");
+    assert!(results.contains("lib/Gate number (I)J lib/Gate number (I)J 0 "), "{results}");
+    let facts: Vec<_> =
+        delta.meta.kind.classes().unwrap().conditions.iter().flat_map(|own| &own.facts).collect();
+    for fact in
+        [Fact::Reverting, Fact::Reflected("lib/Gate".to_owned()), Fact::OtherLoader("core/Text".to_owned())]
+    {
+        assert!(facts.contains(&&fact), "{fact:?} in {facts:?}");
+    }
 }

@@ -1,5 +1,6 @@
 //! A class file as it is stored, with indices into its pool.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -60,6 +61,30 @@ impl Entry {
         Attribute::set(&mut self.attributes, attribute, pool);
         Ok(())
     }
+}
+
+/// Whether the pool of a class file has one of these texts. This is much faster than reading the file.
+pub fn has_text(file: &[u8], texts: &BTreeSet<Vec<u8>>) -> bool {
+    let reader = &mut Reader(file);
+    let mut search = || {
+        let mut left = reader.take(8).and_then(|_| reader.u16())?;
+        while left > 1 {
+            let tag = reader.u8()?;
+            let len = match tag {
+                1 => reader.u16()?,
+                7 | 8 | 16 | 19 | 20 => 2,
+                15 => 3,
+                5 | 6 => 8,
+                _ => 4,
+            };
+            if texts.contains(reader.take(len.into())?) && tag == 1 {
+                return Ok(true);
+            }
+            left -= if matches!(tag, 5 | 6) { 2 } else { 1 };
+        }
+        Ok::<_, Error>(false)
+    };
+    search().unwrap_or(false)
 }
 
 impl ClassFile {

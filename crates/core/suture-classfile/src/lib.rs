@@ -32,6 +32,6 @@ pub use attribute::Attribute;
 pub use bytes::{Error, Reader, encoded, shown};
 pub use class::{Class, Field, Method};
 pub use code::{Code, Frame, Handler, Instruction, Type};
-pub use file::{ClassFile, Entry};
+pub use file::{ClassFile, Entry, has_text};
 pub use loaded::{Likeness, Loaded, LoadedMethod};
 pub use pool::{Dynamic, Member, Pool, Value};

@@ -14,7 +14,7 @@ pub struct Classes {
     pub conditions: Vec<Condition>,
 }
 
-/// A state of a JVM at the moment when a patch is switched on.
+/// A state of a JVM at the moment when a patch is switched.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition {
     /// The member or class that it is about, such as `org.example.Gate.<init>`.
@@ -53,6 +53,12 @@ pub enum Fact {
     LacksClass(String),
     /// A loader of the jar finds the class, but no member of this name and descriptor.
     LacksMember(String, String, String),
+    /// A loader of the jar gets the class from another loader.
+    OtherLoader(String),
+    /// Code has listed the fields of the class by reflection.
+    Reflected(String),
+    /// The patch is being switched off. A condition that begins with this fact refuses that, and never the patch.
+    Reverting,
 }
 
 /// A class that gets new bodies.

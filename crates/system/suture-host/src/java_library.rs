@@ -1,50 +1,68 @@
 //! Finds the classes that a jar uses: in the jars beside it, in those of `CLASSPATH`, and in a JDK.
 
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use ristretto_jimage::Image;
+use suture_os::files::directory_of;
 
 /// Gives the file of a class by a name such as `java/util/List`. No jar is opened before the first question.
 pub fn beside(jar: &Path) -> impl Fn(&str) -> Option<Vec<u8>> {
     let archives = LazyCell::new(move || {
-        let own = jar.canonicalize().unwrap_or_default();
         let jdk = jdk().into_iter().flat_map(|home| [home.join("jmods"), home.join("jre/lib")]);
         let given = std::env::var_os("CLASSPATH").unwrap_or_default();
-        let (wild, mut paths): (Vec<_>, Vec<_>) =
+        let (wild, paths): (Vec<_>, Vec<_>) =
             std::env::split_paths(&given).partition(|own| own.ends_with("*"));
-        let directories = wild
-            .iter()
-            .map(PathBuf::as_path)
-            .chain([jar])
-            .map(|own| suture_os::files::directory_of(own).to_owned());
-        for directory in jdk.chain(directories) {
-            let files = std::fs::read_dir(directory)
-                .into_iter()
-                .flatten()
-                .flatten()
-                .filter_map(|file| file.path().canonicalize().ok());
-            let files = files.filter(|path| {
-                *path != own && path.extension().is_some_and(|end| end == "jar" || end == "jmod")
-            });
-            paths.extend(files.collect::<std::collections::BTreeSet<_>>());
-        }
-        // Each is opened again for a class that it has, so that few files are open.
-        let names = |path: PathBuf| {
-            Some((suture_jvm::open_jar(&path)?.names().map(str::to_owned).collect::<Vec<_>>(), path))
-        };
-        paths.into_iter().filter_map(names).collect::<Vec<_>>()
+        let directories =
+            wild.iter().map(PathBuf::as_path).chain([jar]).map(|own| directory_of(own).to_owned());
+        let found = jdk.chain(directories).flat_map(|directory| archives_in(&directory, jar));
+        paths.into_iter().chain(found).filter_map(Archive::of).collect::<Vec<_>>()
     });
     let runtime = LazyCell::new(|| Runtime::open(&jdk()?));
     move |class| {
-        if let Some(file) = runtime.as_ref().and_then(|runtime| runtime.class(class)) {
-            return Some(file);
-        }
+        let of_runtime = runtime.as_ref().and_then(|runtime| runtime.class(class));
+        of_runtime.or_else(|| archives.iter().find_map(|archive| archive.class(class)))
+    }
+}
+
+/// The same for the jars beside a fixed jar. `old` has another version of each, so a new dependency doesn't count.
+pub fn new_versions(jar: &Path, old: &dyn Fn(&str) -> Option<Vec<u8>>) -> impl Fn(&str) -> Option<Vec<u8>> {
+    let archives = LazyCell::new(move || {
+        let is_known = |archive: &Archive| {
+            let mut classes = archive.names.iter().filter_map(|name| name.strip_suffix(".class"));
+            classes.any(|class| !class.ends_with("-info") && old(class).is_some())
+        };
+        let all = archives_in(directory_of(jar), jar).into_iter().filter_map(Archive::of);
+        all.filter(is_known).collect::<Vec<_>>()
+    });
+    move |class| archives.iter().find_map(|archive| archive.class(class)).or_else(|| old(class))
+}
+
+fn archives_in(directory: &Path, except: &Path) -> BTreeSet<PathBuf> {
+    let except = except.canonicalize().unwrap_or_default();
+    let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let paths = files.filter_map(|file| file.path().canonicalize().ok());
+    paths
+        .filter(|path| *path != except && path.extension().is_some_and(|end| end == "jar" || end == "jmod"))
+        .collect()
+}
+
+/// It is opened again for a class that it has, so that few files are open.
+struct Archive {
+    names: Vec<String>,
+    path: PathBuf,
+}
+
+impl Archive {
+    fn of(path: PathBuf) -> Option<Self> {
+        Some(Self { names: suture_jvm::open_jar(&path)?.names().map(str::to_owned).collect(), path })
+    }
+
+    fn class(&self, class: &str) -> Option<Vec<u8>> {
         let wanted = [format!("{class}.class"), format!("classes/{class}.class")];
-        archives.iter().find_map(|(names, path)| {
-            let name = wanted.iter().find(|name| names.binary_search(name).is_ok())?;
-            suture_jvm::open_jar(path)?.read(name).ok()
-        })
+        let name = wanted.iter().find(|name| self.names.binary_search(name).is_ok())?;
+        suture_jvm::open_jar(&self.path)?.read(name).ok()
     }
 }
 

@@ -12,43 +12,37 @@ use crate::request::{Condition, Fact, Patch};
 use crate::state::{Held, STATE};
 use crate::system;
 
-/// A method counts as idle after so many looks without a frame. A call could still begin between the last look and the switch.
+/// A method counts as idle after so many looks without a frame. Only then is it worth closing the gate, which pauses the JVM.
 const IDLE_LOOKS: u32 = 5;
 const LOOK_INTERVAL_MICROS: u64 = 10_000;
-/// A revert waits for so many rounds of looks, and then goes ahead.
-const REVERT_ROUNDS: u32 = 20;
 
-/// Refuses a patch that would harm the JVM.
-pub fn admit(jvm: &Jvm, patch: &Patch) -> Result<(), String> {
-    idle(jvm, patch)?;
-    match first(jvm, patch, &|condition| condition.refuses && !condition.is_about_frames())? {
+/// Refuses to switch a patch on, or off, if that would harm the JVM.
+pub fn admit(jvm: &Jvm, patch: &Patch, is_revert: bool) -> Result<(), String> {
+    let applies = |condition: &Condition| condition.refuses && condition.is_for_revert() == is_revert;
+    for _ in 0..IDLE_LOOKS {
+        if let Some(condition) = first(jvm, patch, &|own| applies(own) && own.running().is_some())? {
+            return Err(format!("busy {}", condition.text));
+        }
+        if patch.conditions.iter().any(|own| applies(own) && own.running().is_some()) {
+            system::sleep(LOOK_INTERVAL_MICROS);
+        }
+    }
+    // The switch invalidates the JVM's own trace of reflection, so the agent notes it first.
+    first(jvm, patch, &Condition::is_about_reflection)?;
+    match first(jvm, patch, &|condition| applies(condition) && condition.running().is_none())? {
+        Some(condition) if is_revert => Err(format!("newer-data {}", condition.text)),
         Some(condition) if condition.is_about_state() => Err(format!("foreign-data {}", condition.text)),
         Some(condition) => Err(format!("unresolved-symbol {}", condition.text)),
-        None => idle(jvm, patch),
+        None => Ok(()),
     }
 }
 
-/// Answers with the indices of the first conditions that hold, apart from those about calls under way.
+/// Answers with the indices of the first conditions that hold, apart from those about calls under way and about a revert.
 pub fn obstacles(jvm: &Jvm, patch: &Patch) -> Result<String, String> {
     const LISTED_MAX: usize = 50;
     let jvm = &jvm.scope();
-    let holding = Facts::of(jvm, patch)?.holding(&|_, condition| !condition.is_about_frames());
+    let holding = Facts::of(jvm, patch)?.holding(&|_, own| own.running().is_none() && !own.is_for_revert());
     Ok(holding.iter().take(LISTED_MAX).fold("holding".into(), |all, (index, _)| format!("{all} {index}")))
-}
-
-/// Gives the calls that are under way time to end before a patch is switched off.
-pub fn drain(jvm: &Jvm, patch: &Patch) {
-    let _ = (0..REVERT_ROUNDS).any(|_| idle(jvm, patch).is_ok());
-}
-
-fn idle(jvm: &Jvm, patch: &Patch) -> Result<(), String> {
-    for _ in (0..IDLE_LOOKS).filter(|_| patch.conditions.iter().any(Condition::is_about_frames)) {
-        system::sleep(LOOK_INTERVAL_MICROS);
-        if let Some(condition) = first(jvm, patch, &Condition::is_about_frames)? {
-            return Err(format!("busy {}", condition.text));
-        }
-    }
-    Ok(())
 }
 
 fn first<'p>(
@@ -56,6 +50,9 @@ fn first<'p>(
     patch: &'p Patch,
     is_chosen: &dyn Fn(&Condition) -> bool,
 ) -> Result<Option<&'p Condition>, String> {
+    if !patch.conditions.iter().any(is_chosen) {
+        return Ok(None);
+    }
     let jvm = &jvm.scope();
     let facts =
         Facts::of(jvm, patch).map_err(|why| format!("unsupported its classes can't be listed: {why}"))?;
@@ -65,15 +62,16 @@ fn first<'p>(
         .and_then(|(index, _)| patch.conditions.get(*index)))
 }
 
-/// The state that old code has left, just after a patch was switched on. It may have arisen since [`admit`].
+/// The state that old code has left, and the proxies, just after a patch was switched on. They may have arisen since [`admit`].
 pub fn left_behind(jvm: &Jvm, patch: &Arc<Patch>) -> Vec<Held> {
     let jvm = &jvm.scope();
-    let asked = patch.conditions.iter().enumerate().filter(|(_, condition)| condition.is_about_state());
+    let is_asked = |own: &Condition| own.is_about_state() && !own.is_for_revert() || own.is_about_proxy();
+    let asked = patch.conditions.iter().enumerate().filter(|(_, condition)| is_asked(condition));
     let mut holding: Vec<_> = asked.map(|(index, _)| (index, None)).collect();
     if !holding.is_empty()
         && let Ok(facts) = Facts::of(jvm, patch)
     {
-        holding = facts.holding(&|_, condition| condition.is_about_state());
+        holding = facts.holding(&|_, condition| is_asked(condition));
     }
     let held = holding.into_iter().map(|(index, objects)| {
         let objects = objects.and_then(|all| all.into_iter().map(|object| jvm.weak(object)).collect());
@@ -91,7 +89,7 @@ pub fn review(jvm: &Jvm, searches: bool) {
             index: held.index,
             objects: held.objects.take(),
         });
-        (state.round.on.clone(), taken.collect())
+        ([&state.round.on[..], &state.withdrawn].concat(), taken.collect())
     });
     let (len, mut reachable) = (all.len(), searches.then(BTreeSet::new));
     for patch in on.iter().filter(|_| searches) {
@@ -119,25 +117,32 @@ pub fn review(jvm: &Jvm, searches: bool) {
         !objects.is_empty()
     });
     STATE.with(|state| drop(state.held.splice(..len.min(state.held.len()), all)));
+    for patch in on.iter().filter(|patch| patch.conditions.iter().any(Condition::is_about_reflection)) {
+        let jvm = &jvm.scope();
+        let holding = Facts::of(jvm, patch).map(|facts| facts.holding(&|_, own| own.is_about_reflection()));
+        for (index, _) in holding.unwrap_or_default() {
+            STATE.with(|state| state.hold(patch, index));
+        }
+    }
 }
 
-/// A proxy class that is made after the switch ends the protection.
-pub fn linked(jvm: &Jvm, class: Object, name: &str) {
+/// Notes a proxy class that is made after the switch. Returns whether it lacks a new method of a patch.
+pub fn linked(jvm: &Jvm, class: Object, name: &str) -> bool {
     if !is_proxy(name) {
-        return;
+        return false;
     }
     let supertypes: Vec<_> =
         jvm.lineage(class).into_iter().flatten().flat_map(|class| jvm.name(class)).collect();
     STATE.with(|state| {
+        let mut is_lacking = false;
         for patch in state.round.on.clone() {
             for (index, condition) in patch.conditions.iter().enumerate() {
-                if matches!(&condition.facts[..], [Fact::Proxy(name)] if supertypes.contains(name))
-                    && !state.held.iter().any(|held| held.patch.id == patch.id && held.index == index)
-                {
-                    state.held.push(Held { patch: patch.clone(), index, objects: None });
-                    state.publish();
+                if matches!(&condition.facts[..], [Fact::Proxy(name)] if supertypes.contains(name)) {
+                    state.hold(&patch, index);
+                    is_lacking = true;
                 }
             }
         }
-    });
+        is_lacking
+    })
 }

@@ -6,23 +6,28 @@ use alloc::vec::Vec;
 
 use suture_classfile::{Class, shown};
 
-use crate::jvm::{Jvm, Object};
+use crate::jvm::{CHECKS, DEFINES, GATES, Jvm, Object, SWITCHES};
 use crate::request::{Host, Patch};
 use crate::state::STATE;
-use crate::{conditions, read_back};
-
-/// Flags of a thread: it carries out a switch, or it defines added classes.
-pub const SWITCHES: usize = 1;
-const DEFINES: usize = 2;
+use crate::{conditions, gate, loaders, read_back, switch};
 
 /// The bytes for the JVM to take instead of `bytes`.
 pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) -> Option<Vec<u8>> {
+    let chosen = choose(jvm, loader, name, is_loaded, bytes);
+    if is_loaded && jvm.flags() & GATES != 0 {
+        return gate::with_prologues(chosen.as_deref().unwrap_or(bytes)).or(chosen);
+    }
+    chosen
+}
+
+fn choose(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) -> Option<Vec<u8>> {
     let Some((patch, index)) = STATE.with(|state| state.host(name)) else {
         return is_loaded.then(|| original(name, bytes))?;
     };
     let (host, hash) = (patch.hosts.get(index)?, jvm.hash(loader));
     let is_switch = is_loaded && jvm.flags() & SWITCHES != 0;
-    let patched = if loader.is_null() { None } else { patched(host, bytes) };
+    let is_barred = loader.is_null() || is_unfit(jvm, loader, &patch, is_loaded);
+    let patched = if is_barred { None } else { patched(host, bytes) };
     let fits = patched.is_some();
     let first_fits = STATE.with(|state| {
         state.round.seen.insert((hash, name.into()));
@@ -62,6 +67,19 @@ pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]
     }
 }
 
+/// The switch has checked the loaders that had a host. Each other one is checked with its first.
+fn is_unfit(jvm: &Jvm, loader: Object, patch: &Patch, is_loaded: bool) -> bool {
+    let key = (jvm.hash(loader), patch.id.clone());
+    let is_first = !is_loaded && !STATE.with(|state| state.round.fits.contains_key(&key));
+    let has_failed = is_first
+        && jvm.flags() & CHECKS == 0
+        && jvm.with_flag(CHECKS, || loaders::is_unfit(&jvm.scope(), loader, patch));
+    STATE.with(|state| {
+        state.unfit.extend(has_failed.then(|| key.clone()));
+        state.unfit.contains(&key)
+    })
+}
+
 /// The code of an agent that comes earlier stays.
 fn patched(host: &Host, bytes: &[u8]) -> Option<Vec<u8>> {
     if is_old(host, bytes) {
@@ -85,8 +103,8 @@ fn original(name: &str, rebuilt: &[u8]) -> Option<Vec<u8>> {
 /// A class has been loaded, or linked.
 pub fn class(jvm: &Jvm, class: Object, is_linked: bool) {
     let name = jvm.name(class).unwrap_or_default();
-    if is_linked {
-        conditions::linked(jvm, class, &name);
+    if is_linked && conditions::linked(jvm, class, &name) {
+        switch::withdraw(jvm);
     }
     let Some((patch, index)) = STATE.with(|state| state.host(&name)) else { return };
     let loader = jvm.loader(class);

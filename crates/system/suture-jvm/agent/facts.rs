@@ -7,6 +7,7 @@ use core::cell::OnceCell;
 
 use crate::jvm::{Jvm, Object};
 use crate::request::{Condition, Fact, Patch};
+use crate::state::STATE;
 
 /// A view of the JVM for one patch. Each part is read when it is first needed.
 pub struct Facts<'f> {
@@ -96,8 +97,19 @@ impl<'f> Facts<'f> {
             Fact::LacksMember(class, name, descriptor) => self.loaders().any(|loader| {
                 jvm.load(loader, class).and_then(|class| jvm.has_member(class, name, descriptor)) == Ok(false)
             }),
+            Fact::OtherLoader(class) => self.loaders().any(|loader| {
+                jvm.load(loader, class).is_ok_and(|class| !jvm.is_same(jvm.loader(class), loader))
+            }),
+            Fact::Reflected(name) => {
+                let is_listed = self.named(name).any(|class| jvm.has_listed_fields(class));
+                STATE.with(|state| {
+                    state.reflected.extend(is_listed.then(|| name.clone()));
+                    state.reflected.contains(name)
+                })
+            }
             Fact::OfOtherPatches => false,
-            Fact::Unknown => true,
+            // The caller chooses the conditions of a revert.
+            Fact::Reverting | Fact::Unknown => true,
         }
     }
 

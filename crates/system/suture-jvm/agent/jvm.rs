@@ -8,7 +8,7 @@ use core::sync::atomic::{AtomicPtr, Ordering};
 
 use suture_classfile::{ClassFile, shown};
 
-use crate::events;
+use crate::{events, gate};
 
 type Pointer = *mut c_void;
 const NULL: Pointer = null_mut();
@@ -19,6 +19,17 @@ const VERSION: i32 = 0x3001_0200;
 const VM_INIT: i32 = 50;
 /// `can_get_bytecodes`, `can_get_constant_pool` and `can_retransform_classes`.
 const CAPABILITIES: [u64; 2] = [1 << 3 | 1 << 35 | 1 << 37, 0];
+
+/// Flags of a thread. It retransforms the classes of a switch.
+pub const SWITCHES: usize = 1;
+/// It defines added classes.
+pub const DEFINES: usize = 2;
+/// It gives methods the prologue of the gate.
+pub const GATES: usize = 4;
+/// It carries out a change, from the first check to the last.
+pub const OPERATES: usize = 8;
+/// It checks a class loader.
+pub const CHECKS: usize = 16;
 
 static TOOLS: AtomicPtr<c_void> = AtomicPtr::new(NULL);
 
@@ -42,6 +53,7 @@ mod code;
 mod coverage;
 mod heap;
 mod linkage;
+mod origins;
 mod stacks;
 
 pub use heap::Weak;
@@ -142,6 +154,10 @@ extern "C" fn on_file(
 
 extern "C" fn on_class<const IS_LINKED: bool>(tools: Pointer, jni: Pointer, _: Object, class: Object) {
     events::class(&Jvm::enter(tools, jni), class, IS_LINKED);
+}
+
+extern "C" fn on_gate(jni: Pointer, _: Object, number: i32) -> u8 {
+    gate::pass(&Jvm::enter(TOOLS.load(Ordering::Acquire), jni), number).into()
 }
 
 fn text(bytes: *const c_char) -> String {
@@ -270,13 +286,21 @@ impl Jvm {
         call!(self.jni, 17 => ()); // ExceptionClear
         let words = self.invoke(exception, c"toString", c"()Ljava/lang/String;", Object(NULL));
         call!(self.jni, 17 => ());
-        if words.is_null() {
-            return Err(String::new());
-        }
-        let bytes = call!(self.jni, 169, words, NULL => *const c_char); // GetStringUTFChars
+        Err(if words.is_null() { String::new() } else { self.text_of(words) })
+    }
+
+    fn text_of(&self, string: Object) -> String {
+        let bytes = call!(self.jni, 169, string, NULL => *const c_char); // GetStringUTFChars
         let copy = shown(&text(bytes));
-        call!(self.jni, 170, words, bytes => ());
-        Err(copy)
+        call!(self.jni, 170, string, bytes => ());
+        copy
+    }
+
+    /// Binds the native method of a gate's class.
+    pub fn bind_gate(&self, class: Object) -> Result<(), String> {
+        let method: [*const c_void; 3] = [c"pass".as_ptr().cast(), c"(I)Z".as_ptr().cast(), on_gate as _];
+        call!(self.jni, 215, class, method.as_ptr(), 1 => i32); // RegisterNatives
+        self.thrown()
     }
 
     /// Calls a method with at most one argument. An exception stays pending.
@@ -292,12 +316,7 @@ impl Jvm {
 
     /// The class of a name in a loader, which is defined unless the loader has it.
     pub fn define(&self, loader: Object, name: &str, content: &[u8]) -> Result<Object, String> {
-        let dotted = self.string(&name.replace('/', "."))?;
-        let known = || {
-            let class =
-                self.invoke(loader, c"findLoadedClass", c"(Ljava/lang/String;)Ljava/lang/Class;", dotted);
-            self.thrown().ok().map(|()| class).filter(|class| !class.is_null())
-        };
+        let known = || self.find_loaded(loader, name);
         known().map_or_else(
             || {
                 let class =

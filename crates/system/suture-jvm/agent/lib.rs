@@ -14,8 +14,10 @@ extern crate alloc;
 mod conditions;
 mod events;
 mod facts;
+mod gate;
 #[expect(unsafe_code, reason = "the JVM is called through tables of functions")]
 mod jvm;
+mod loaders;
 mod old_code;
 mod read_back;
 mod request;
@@ -24,6 +26,7 @@ mod switch;
 #[expect(unsafe_code, reason = "memory and files come from the C library")]
 mod system;
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 
@@ -51,6 +54,15 @@ fn serve(enter: &dyn Fn() -> Jvm) {
     }
 }
 
+/// Answers with the URLs from which classes of these packages were loaded.
+fn code_sources(jvm: &Jvm, packages: &[String]) -> Result<String, String> {
+    let is_wanted =
+        |name: &str| packages.iter().any(|own| own == name.rsplit_once('/').unwrap_or_default().0);
+    let classes = jvm.loaded(&is_wanted)?.into_iter();
+    let urls: BTreeSet<_> = classes.filter_map(|(class, _)| jvm.scope().code_source(class).ok()).collect();
+    Ok(urls.iter().fold("sources".into(), |all, url| format!("{all} {}", url.replace(' ', "%20"))))
+}
+
 /// Carries out the request in a file, and writes the answer beside it.
 fn attached(jvm: Result<Jvm, String>, path: &str) {
     let answer = jvm.map_err(|why| format!("unsupported {why}")).and_then(|jvm| {
@@ -62,6 +74,9 @@ fn attached(jvm: Result<Jvm, String>, path: &str) {
         // Without a record, nobody could tell later what the process has.
         if !STATE.with(state::State::publish) {
             return Err("no-resources it can't open another file".into());
+        }
+        if let Some(packages) = request.packages {
+            return code_sources(&jvm, &packages);
         }
         if request.is_trial {
             let (patch, _) =

@@ -15,6 +15,8 @@ pub struct Request {
     pub searches: bool,
     /// Whether only the conditions of the change are checked.
     pub is_trial: bool,
+    /// With `Some`, it only asks where the classes of these packages come from.
+    pub packages: Option<Vec<String>>,
 }
 
 pub struct Change {
@@ -62,6 +64,9 @@ pub enum Fact {
     JavaBefore(u32),
     LacksClass(String),
     LacksMember(String, String, String),
+    OtherLoader(String),
+    Reflected(String),
+    Reverting,
     /// `suture` has ruled it out.
     OfOtherPatches,
     /// A newer `suture` has sent it.
@@ -83,6 +88,9 @@ impl Condition {
                 "java-before" => next().parse().map_or(Fact::Unknown, Fact::JavaBefore),
                 "lacks-class" => Fact::LacksClass(next()),
                 "lacks-member" => Fact::LacksMember(next(), next(), next()),
+                "other-loader" => Fact::OtherLoader(next()),
+                "reflected" => Fact::Reflected(next()),
+                "reverting" => Fact::Reverting,
                 "other-patches" => Fact::OfOtherPatches,
                 _ => Fact::Unknown,
             })
@@ -101,8 +109,27 @@ impl Condition {
         !self.refuses || self.facts.iter().any(|fact| matches!(fact, Fact::Initialised(_) | Fact::Objects(_)))
     }
 
-    pub fn is_about_frames(&self) -> bool {
-        matches!(self.facts[..], [Fact::Running(..)])
+    /// The class and the name of the method, if it is about calls in progress.
+    pub fn running(&self) -> Option<(&str, &str)> {
+        match &self.facts[..] {
+            [Fact::Running(class, method)] | [Fact::Reverting, Fact::Running(class, method)] => {
+                Some((class, method))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether it is checked when the patch is switched off, instead of on.
+    pub fn is_for_revert(&self) -> bool {
+        matches!(self.facts[..], [Fact::Reverting, ..])
+    }
+
+    pub fn is_about_proxy(&self) -> bool {
+        matches!(self.facts[..], [Fact::Proxy(_)])
+    }
+
+    pub fn is_about_reflection(&self) -> bool {
+        matches!(self.facts[..], [Fact::Reflected(_)])
     }
 }
 
@@ -134,7 +161,12 @@ impl Request {
         let reader = &mut Reader(file);
         let serial = reader.u32()?;
         if let [] | [_] = reader.0 {
-            return Ok(Self { serial, change: None, searches: !reader.0.is_empty(), is_trial: false });
+            let searches = !reader.0.is_empty();
+            return Ok(Self { serial, change: None, searches, is_trial: false, packages: None });
+        }
+        if let Some(rest) = reader.0.strip_prefix(&(u32::MAX - 1).to_be_bytes()) {
+            let packages = Some(Reader(rest).list(text)?);
+            return Ok(Self { serial, change: None, searches: false, is_trial: false, packages });
         }
         let rest = reader.0.strip_prefix(&[u8::MAX; 4]);
         reader.0 = rest.unwrap_or(reader.0);
@@ -176,6 +208,7 @@ impl Request {
             change: Some(Change { listing, patches, earlier }),
             searches: false,
             is_trial: rest.is_some(),
+            packages: None,
         })
     }
 }

@@ -23,6 +23,9 @@ pub static STATE: Lock<State> = Lock::new(State {
     old_frames: Vec::new(),
     made: Vec::new(),
     held: Vec::new(),
+    withdrawn: Vec::new(),
+    unfit: BTreeSet::new(),
+    reflected: BTreeSet::new(),
     leaving: Vec::new(),
     is_redefined: false,
     record: None,
@@ -42,6 +45,12 @@ pub struct State {
     /// What lambdas and objects were made of, among `earlier`.
     pub made: Vec<String>,
     pub held: Vec<Held>,
+    /// The patches that the agent has switched off by itself. The listing has them as on, and `held` has the reason.
+    pub withdrawn: Vec<Arc<Patch>>,
+    /// The loaders in which the new code of a patch would fail to link, each with that patch.
+    pub unfit: BTreeSet<(i32, String)>,
+    /// The classes whose fields code has listed. The JVM forgets that after a switch.
+    pub reflected: BTreeSet<String>,
     /// During a switch, the patches whose hosts may get their old files back.
     pub leaving: Vec<Arc<Patch>>,
     /// Whether another agent has redefined a host since the hosts were read.
@@ -98,6 +107,14 @@ impl State {
         self.round.on.iter().rev().find_map(|patch| {
             patch.hosts.iter().position(|host| host.name == name).map(|index| (patch.clone(), index))
         })
+    }
+
+    /// Notes a condition that leaves the JVM unprotected for as long as its patch is on.
+    pub fn hold(&mut self, patch: &Arc<Patch>, index: usize) {
+        if !self.held.iter().any(|held| held.patch.id == patch.id && held.index == index) {
+            self.held.push(Held { patch: patch.clone(), index, objects: None });
+            self.publish();
+        }
     }
 
     pub fn miss(&mut self, name: &str) {

@@ -5,12 +5,32 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
+use core::sync::atomic::{AtomicBool, Ordering};
 
-use crate::events::SWITCHES;
-use crate::jvm::Jvm;
-use crate::request::{Change, Patch};
-use crate::state::{Round, STATE, Switching};
-use crate::{conditions, system};
+use crate::jvm::{Jvm, OPERATES, SWITCHES};
+use crate::request::{Change, Condition, Patch};
+use crate::state::{Round, STATE, State, Switching};
+use crate::{conditions, gate, system};
+
+/// How often a thread that has made a proxy tries to switch a patch off.
+const WITHDRAWALS: u32 = 100;
+const WITHDRAWAL_INTERVAL_MICROS: u64 = 20_000;
+const IN_USE: &str = "another-surgeon";
+
+static IS_OPERATING: AtomicBool = AtomicBool::new(false);
+
+fn exclusively<T>(jvm: &Jvm, work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+    if IS_OPERATING.swap(true, Ordering::Acquire) {
+        return Err(IN_USE.into());
+    }
+    let result = jvm.with_flag(OPERATES, work);
+    IS_OPERATING.store(false, Ordering::Release);
+    result
+}
+
+fn lacks(all: &[Arc<Patch>], patch: &Patch) -> bool {
+    all.iter().all(|other| other.id != patch.id)
+}
 
 /// Returns how long the JVM took, in microseconds.
 pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Result<u64, String> {
@@ -22,27 +42,70 @@ pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Res
         on.extend(is_on.then(|| patch.clone()));
         kept.push(patch);
     }
+    exclusively(jvm, || {
+        let (on, withdrawn): (Vec<_>, _) =
+            STATE.with(|state| on.into_iter().partition(|patch| lacks(&state.withdrawn, patch)));
+        let done = switch_to(jvm, &on, |state| {
+            (state.serial, state.listing, state.patches) = (state.serial.wrapping_add(1), listing, kept);
+            (state.earlier, state.withdrawn) = (earlier, withdrawn);
+        });
+        // A proxy may have been made during the switch. If this fails, the record still has its condition.
+        let _ = switch_off_for_proxies(jvm);
+        done
+    })
+}
+
+/// Returns to the old code of each patch whose new methods a proxy lacks, before this thread can call that proxy.
+pub fn withdraw(jvm: &Jvm) {
+    for _ in (0..WITHDRAWALS).filter(|_| jvm.flags() & OPERATES == 0) {
+        match exclusively(jvm, || switch_off_for_proxies(&jvm.scope())) {
+            Err(why) if why == IN_USE || why.starts_with("busy") => system::sleep(WITHDRAWAL_INTERVAL_MICROS),
+            _ => break,
+        }
+    }
+}
+
+fn switch_off_for_proxies(jvm: &Jvm) -> Result<(), String> {
+    let (off, on): (Vec<_>, Vec<_>) = STATE.with(|state| {
+        state.round.on.iter().cloned().partition(|patch| {
+            let mut held = state.held.iter().filter(|held| held.patch.id == patch.id);
+            held.any(|held| patch.conditions.get(held.index).is_some_and(Condition::is_about_proxy))
+        })
+    });
+    if !off.is_empty() {
+        switch_to(jvm, &on, |state| state.withdrawn.extend(off))?;
+        STATE.with(State::publish);
+    }
+    Ok(())
+}
+
+/// `commit` runs if the switch succeeds.
+fn switch_to(jvm: &Jvm, on: &[Arc<Patch>], commit: impl FnOnce(&mut State)) -> Result<u64, String> {
     let were_on = STATE.with(|state| state.round.on.clone());
-    let lacks = |all: &[Arc<Patch>], patch: &Patch| all.iter().all(|other| other.id != patch.id);
     let entering = || on.iter().filter(|patch| lacks(&were_on, patch));
-    were_on.iter().filter(|patch| lacks(&on, patch)).for_each(|patch| conditions::drain(jvm, patch));
-    entering().try_for_each(|patch| conditions::admit(jvm, patch))?;
-    let both: Vec<_> = were_on.iter().chain(&on).cloned().collect();
-    let before = STATE.with(|state| {
+    let leaving = were_on.iter().filter(|patch| lacks(on, patch));
+    let mut gated = Vec::new();
+    for (patch, is_revert) in leaving.map(|own| (own, true)).chain(entering().map(|own| (own, false))) {
+        conditions::admit(jvm, patch, is_revert)?;
+        gated.extend(patch.conditions.iter().filter(|condition| condition.is_for_revert() == is_revert));
+    }
+    let both: Vec<_> = were_on.iter().chain(on).cloned().collect();
+    STATE.with(|state| {
         state.leaving.clone_from(&both);
         state.switching = Some(Switching::default());
-        mem::replace(&mut state.round, Round::of(on.clone()))
+        state.unfit.retain(|(_, id)| entering().all(|patch| patch.id != *id));
     });
-    let done = turn(jvm, &both);
+    let closed = gate::close(jvm, &gated);
+    let next = Round::of(if closed.is_ok() { on.into() } else { were_on.clone() });
+    let before = STATE.with(|state| mem::replace(&mut state.round, next));
+    let done = closed.and_then(|()| turn(jvm, &both));
     let Switching { refusal, has_effect } = STATE.with(|state| state.switching.take()).unwrap_or_default();
     if done.is_ok() {
         STATE.with(|state| {
-            (state.serial, state.listing, state.patches) = (state.serial.wrapping_add(1), listing, kept);
+            commit(state);
             // Another thread may publish the record before the frames are counted.
-            (state.earlier, state.old_frames) = (earlier, alloc::vec![String::new()]);
+            state.old_frames = alloc::vec![String::new()];
         });
-        let held: Vec<_> = entering().flat_map(|patch| conditions::left_behind(jvm, patch)).collect();
-        STATE.with(|state| state.held.extend(held));
     } else if has_effect {
         STATE.with(|state| state.round = Round::of(before.on));
         // Classes that fail here are in the record as unpatched, or have run before.
@@ -50,7 +113,13 @@ pub fn carry_out(jvm: &Jvm, Change { listing, patches, earlier }: Change) -> Res
     } else {
         STATE.with(|state| state.round = before);
     }
-    STATE.with(|state| state.leaving.clear());
+    gate::open(done.is_ok());
+    let entered = entering().filter(|_| done.is_ok());
+    let held: Vec<_> = entered.flat_map(|patch| conditions::left_behind(jvm, patch)).collect();
+    STATE.with(|state| {
+        state.held.extend(held);
+        state.leaving.clear();
+    });
     let _ = jvm.listen(STATE.with(|state| !state.round.on.is_empty()));
     done.map_err(|error| {
         refusal.unwrap_or_else(|| format!("unsupported the JVM refuses the classes with {error}"))

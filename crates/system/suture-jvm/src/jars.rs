@@ -148,7 +148,11 @@ impl Jvm {
     }
 
     /// What `find` gives for each jar. That is remembered under the name of the `question`.
-    fn search(&self, question: &str, find: &dyn Fn(&Jar<Window>) -> Vec<String>) -> Vec<(LoadedJar, String)> {
+    pub(crate) fn search(
+        &self,
+        question: &str,
+        find: &dyn Fn(&Jar<Window>) -> Vec<String>,
+    ) -> Vec<(LoadedJar, String)> {
         let mut all = Vec::new();
         for Archive { path, file, .. } in self.sources().archives {
             for [inner, build_id, found] in remembered(&file, question, find) {
@@ -174,7 +178,11 @@ fn classes(jar: &Jar<impl ReaderAt>) -> [String; 2] {
 }
 
 /// What `find` gives for a jar and for the jars in it.
-fn remembered(file: &File, question: &str, find: &dyn Fn(&Jar<Window>) -> Vec<String>) -> Vec<Found> {
+pub(crate) fn remembered(
+    file: &File,
+    question: &str,
+    find: &dyn Fn(&Jar<Window>) -> Vec<String>,
+) -> Vec<Found> {
     let (Ok(metadata), Ok(whole)) = (file.metadata(), Window::of(file)) else { return Vec::new() };
     let key = (metadata.dev(), metadata.ino(), metadata.ctime(), metadata.ctime_nsec());
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);

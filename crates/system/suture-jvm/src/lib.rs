@@ -9,6 +9,7 @@
 
 mod attach;
 mod class_path;
+mod fit;
 mod jars;
 mod loaded;
 mod operation;

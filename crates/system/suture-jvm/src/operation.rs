@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use sha2::{Digest as _, Sha256};
 use suture_delta::Delta;
 use suture_delta::jvm::Condition;
 
@@ -69,12 +68,20 @@ pub struct Done {
     pub replaced: Vec<Patch>,
 }
 
+/// The patches that a JVM is to have.
+struct Plan {
+    listing: Listing,
+    done: Done,
+    /// The deltas that its agent lacks, by their ids.
+    fitted: Vec<(String, Delta)>,
+}
+
 impl Jvm {
     /// Its patches, each with its old code. If there were old frames or objects, the agent counts them again.
     pub fn patches(&self) -> Result<Vec<(Patch, Vec<OldCode>)>, Refusal> {
         let mut record = self.record()?;
         let deadline = Instant::now() + COUNT_MAX;
-        if (record.has_frames() || record.has_old_objects())
+        if (record.has_frames() || record.has_old_objects() || record.watches_reflection())
             && self.ask(&request::count(record.serial), deadline, COUNT_MAX).is_ok()
         {
             record = self.record()?;
@@ -109,22 +116,27 @@ impl Jvm {
 
     /// How a patch of the process differs from the delta with its id.
     pub fn difference(&self, patch: &Patch, delta: &Delta) -> Option<String> {
-        let (classes, listed) = (delta.meta.kind.classes()?, self.record().ok()?.listing.added);
+        let listing = self.record().ok()?.listing;
+        let delta = listing.with_fresh_names(delta);
+        let classes = delta.meta.kind.classes()?;
         let is_same = classes.hosts.iter().map(|host| &host.name).eq(&patch.hosts)
-            && classes.added.iter().all(|own| listed.get(&own.name) == Some(&digest(delta, own.content)));
+            && classes.added.iter().all(|own| {
+                listing.has_class(&own.name, delta.content(own.content).unwrap_or_default()) == Some(true)
+            });
         (!is_same).then(|| format!("the patch {:.16} has other classes than its delta", patch.id))
     }
 
     /// The conditions for which it would refuse a delta, or stay unprotected. Nothing is switched.
     pub fn obstacles(&self, delta: &Delta) -> Result<Vec<Condition>, Refusal> {
-        let (all, mut listing) = (request::conditions(delta), Listing::default());
-        let patch = self.admit("trial", delta, &mut listing)?;
+        let mut listing = Listing::default();
+        let (patch, delta) = self.admit("trial", delta, &mut listing)?;
         listing.patches.push(patch);
-        let request = request::trial(request::change(self.record()?.serial, &listing, &[("trial", delta)])?);
+        let request = request::trial(request::change(self.record()?.serial, &listing, &[("trial", &delta)])?);
         let answer = self.ask(&request, Instant::now() + READ_MAX, SWITCH_MAX)?;
         let Some(indices) = answer.strip_prefix("holding") else {
             return micros(&answer).map(|_| Vec::new());
         };
+        let all = request::conditions(&delta);
         Ok(indices.split(' ').filter_map(|index| all.get(index.parse::<usize>().ok()?)).cloned().collect())
     }
 
@@ -143,7 +155,7 @@ impl Jvm {
 
     fn try_once(&self, order: &Order<'_>, deadline: Instant) -> Result<Done, Refusal> {
         let record = self.record()?;
-        let (listing, mut done) = self.plan(&record, order)?;
+        let Plan { listing, mut done, fitted } = self.plan(&record, order)?;
         // Applying again also reaches a class that was loaded during an earlier switch.
         let has_missed = |patch: &Patch| {
             done.ids.contains(&patch.id)
@@ -153,13 +165,7 @@ impl Jvm {
             return Ok(done);
         }
         record.check_conditions(&listing)?;
-        let is_new = |id: &str| record.listing.patches.iter().all(|patch| patch.id != id);
-        let deltas: Vec<_> = order
-            .wanted
-            .iter()
-            .filter(|own| is_new(own.id))
-            .filter_map(|own| Some((own.id, own.delta?)))
-            .collect();
+        let deltas: Vec<_> = fitted.iter().map(|(id, delta)| (id.as_str(), delta)).collect();
         let answer = self.ask(&request::change(record.serial, &listing, &deltas)?, deadline, SWITCH_MAX)?;
         done.micros = Some(micros(&answer)?);
         if matches!(order.goal, Goal::Apply { dark: false } | Goal::Toggle(true))
@@ -172,15 +178,16 @@ impl Jvm {
         Ok(done)
     }
 
-    fn plan(&self, record: &Record, order: &Order<'_>) -> Result<(Listing, Done), Refusal> {
-        let (mut listing, mut done) = (record.listing.clone(), Done::default());
+    fn plan(&self, record: &Record, order: &Order<'_>) -> Result<Plan, Refusal> {
+        let (mut listing, mut done, mut fitted) = (record.listing.clone(), Done::default(), Vec::new());
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         for wanted in order.wanted {
             let has_it = listing.patches.iter().any(|patch| patch.id.starts_with(wanted.id));
             match (order.goal, wanted.delta) {
                 (Goal::Apply { .. }, Some(delta)) if !has_it => {
-                    let patch = self.admit(wanted.id, delta, &mut listing)?;
-                    listing.traces.entry(patch.id.clone()).or_insert_with(|| Trace::of(&patch, delta));
+                    let (patch, delta) = self.admit(wanted.id, delta, &mut listing)?;
+                    listing.traces.entry(patch.id.clone()).or_insert_with(|| Trace::of(&patch, &delta));
+                    fitted.push((patch.id.clone(), delta));
                     listing.patches.push(Patch { changed_at: now, by: order.by.to_owned(), ..patch });
                 }
                 (Goal::Revert, _) if !has_it && (wanted.id.is_empty() || wanted.delta.is_some()) => {
@@ -217,72 +224,8 @@ impl Jvm {
             !done.replaced.contains(patch) && (order.goal != Goal::Revert || !own.contains(patch))
         });
         check_order(&listing.patches)?;
-        Ok((listing, done))
+        Ok(Plan { listing, done, fitted })
     }
-
-    /// Checks that a delta is for this JVM, and notes its added classes.
-    fn admit(&self, id: &str, delta: &Delta, listing: &mut Listing) -> Result<Patch, Refusal> {
-        let (old, jars, prints) = (&delta.meta.old, self.jars(), suture_classes::copies::prints(delta));
-        let classes = delta
-            .meta
-            .kind
-            .classes()
-            .filter(|_| jars.iter().any(|jar| jar.build_id == old.build_id))
-            .ok_or_else(|| {
-                let other = jars
-                    .iter()
-                    .find(|jar| jar.is_version_of(&old.name))
-                    .map(|jar| format!("; its {} is build {}", jar.name().escape_debug(), jar.build_id));
-                let other = other.or_else(|| {
-                    let (jar, class) = self.copies(id, &prints).into_iter().next()?;
-                    Some(format!(
-                        "; its {} has the old code as {}",
-                        jar.name().escape_debug(),
-                        class.replace('/', ".").escape_debug()
-                    ))
-                });
-                let why =
-                    format!("no jar of the process is build {}{}", old.build_id, other.unwrap_or_default());
-                Refusal::new(
-                    "wrong-build",
-                    why,
-                    "make the delta against the jar that runs; `suture ps --json` shows the build-ids",
-                )
-            })?;
-        for class in &classes.added {
-            let digest = digest(delta, class.content);
-            if listing.added.insert(class.name.clone(), digest.clone()).is_some_and(|before| before != digest)
-            {
-                let why = format!(
-                    "an earlier patch has added another class {}, which a JVM can't forget",
-                    class.name.replace('/', ".")
-                );
-                return Err(Refusal::new(
-                    "foreign-code",
-                    why,
-                    "give the class another name in the fix, or restart the process",
-                ));
-            }
-        }
-        Ok(Patch {
-            id: id.to_owned(),
-            name: old.name.clone(),
-            build_id: old.build_id.clone(),
-            is_on: false,
-            was_on: false,
-            changed_at: 0,
-            by: String::new(),
-            functions: delta.meta.report.changed.iter().map(|method| method.name.clone()).collect(),
-            hosts: classes.hosts.iter().map(|host| host.name.clone()).collect(),
-            bases: delta.meta.on.clone(),
-            prints,
-            conditions: classes.conditions.clone(),
-        })
-    }
-}
-
-fn digest(delta: &Delta, symbol: u32) -> String {
-    hex::encode(&Sha256::digest(delta.content(symbol).unwrap_or_default())[..16])
 }
 
 /// Each patch needs its bases, and shares a class only with them.
@@ -330,6 +273,11 @@ pub(crate) fn micros(answer: &str) -> Result<u64, Refusal> {
             "foreign-data",
             why,
             "restart the process with the fixed jar; for a new field, --value can name a method that computes it",
+        ),
+        "newer-data" => Refusal::new(
+            "foreign-data",
+            why,
+            "try again when those objects are gone, or restart the process; until then it keeps the patch",
         ),
         "unresolved-symbol" => Refusal::new("unresolved-symbol", why, RESTART),
         "no-resources" => Refusal::new("no-resources", why, "raise its limit of open files, and try again"),

@@ -177,6 +177,7 @@ impl Record {
         });
         frames
             .chain(self.old_results(patch))
+            .chain(self.listing.other_copies(patch))
             .chain(made.map(|name| OldCode::Objects(name.replace('/', "."))))
             .chain((!earlier.is_empty() && !self.knows_earlier).then_some(OldCode::Unknown))
             .chain(

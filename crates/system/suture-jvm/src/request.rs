@@ -45,6 +45,14 @@ pub(crate) fn trial(mut change: Vec<u8>) -> Vec<u8> {
     change
 }
 
+/// The request for the URLs from which classes of these packages were loaded. An older agent can't read it.
+pub(crate) fn code_sources(serial: u32, packages: &[String]) -> Vec<u8> {
+    let mut out = Writer(count(serial));
+    out.number(u32::MAX - 1);
+    out.list(packages, |out, package| out.bytes(encoded(package).as_bytes()));
+    out.0
+}
+
 /// The conditions that the agent checks. Those of the delta come first, so they keep their indices.
 pub(crate) fn conditions(delta: &Delta) -> Vec<Condition> {
     let stated = delta.meta.kind.classes().into_iter().flat_map(|classes| classes.conditions.clone());
@@ -64,6 +72,9 @@ fn words(fact: &Fact) -> Vec<String> {
         Fact::JavaBefore(version) => all(&["java-before", &version.to_string()]),
         Fact::LacksClass(class) => all(&["lacks-class", class]),
         Fact::LacksMember(class, name, descriptor) => all(&["lacks-member", class, name, descriptor]),
+        Fact::OtherLoader(class) => all(&["other-loader", class]),
+        Fact::Reflected(class) => all(&["reflected", class]),
+        Fact::Reverting => all(&["reverting"]),
     }
 }
 

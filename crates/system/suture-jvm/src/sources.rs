@@ -65,17 +65,24 @@ impl Directory {
             .any(|entry| entry.path().extension().is_some_and(|end| end == "class"))
     }
 
-    /// False if it is known to have only other files, such as settings.
-    pub fn may_have_classes(&self) -> bool {
+    fn walk(&self) -> impl Iterator<Item = walkdir::Result<walkdir::DirEntry>> {
         let may_be_package = |entry: &walkdir::DirEntry| {
             let name = entry.file_name().to_string_lossy();
             !(name.starts_with('.') || self.path == "/" && entry.depth() == 1 && SYSTEM.contains(&&*name))
         };
-        let walk = walkdir::WalkDir::new(link(&self.place))
-            .follow_links(true)
-            .into_iter()
-            .filter_entry(may_be_package);
-        walk.enumerate().any(|(count, entry)| match entry {
+        walkdir::WalkDir::new(link(&self.place)).follow_links(true).into_iter().filter_entry(may_be_package)
+    }
+
+    /// The contents of its class files, as far as they can be read.
+    pub(crate) fn class_files(&self) -> impl Iterator<Item = Vec<u8>> {
+        let entries = self.walk().take(ENTRIES_MAX).flatten();
+        let classes = entries.filter(|entry| entry.path().extension().is_some_and(|end| end == "class"));
+        classes.filter_map(|entry| read(reopen(entry.path())?))
+    }
+
+    /// False if it is known to have only other files, such as settings.
+    pub fn may_have_classes(&self) -> bool {
+        self.walk().enumerate().any(|(count, entry)| match entry {
             _ if count == ENTRIES_MAX => true,
             Ok(entry) => entry.path().extension().is_some_and(|end| end == "class"),
             Err(error) => error.io_error().is_some_and(|error| !is_absent(error)),

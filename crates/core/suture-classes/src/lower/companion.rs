@@ -96,9 +96,9 @@ pub(super) fn of(old: &Class, site: &mut Site<'_>) -> Result<Option<ClassFile>, 
 /// The methods whose bodies are in the companion.
 fn moved(site: &mut Site<'_>) -> Result<Methods, Error> {
     let (new, name, mut methods) = (site.class, site.plan.companion(&site.class.name), Methods::new());
-    for method in
-        new.methods.iter().filter(|own| !own.name.starts_with('<') && site.plan.has_moved(&new.name, own))
-    {
+    let plan = site.plan;
+    let is_there = |own: &&Method| plan.has_moved(&new.name, own) || plan.is_copied(&new.name, own);
+    for method in new.methods.iter().filter(|own| !own.name.starts_with('<')).filter(is_there) {
         let Some(code) = &method.code else { continue };
         let (mut whole, is_static) = (Code::default(), method.access & STATIC != 0);
         let descriptor =
@@ -112,7 +112,7 @@ fn moved(site: &mut Site<'_>) -> Result<Methods, Error> {
                 0,
             );
         }
-        whole.append(site.lower(code)?);
+        whole.append(site.lower_body(method, code)?);
         if method.access & SYNCHRONIZED != 0 {
             let body = names::of_class(&name, &format!("{}$locked", method.name), &descriptor);
             let lock = if is_static {

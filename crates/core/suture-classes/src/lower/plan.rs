@@ -8,6 +8,7 @@ use suture_classfile::{Class, Method};
 
 use crate::fields::Starts;
 use crate::forwarding::Forwarded;
+use crate::moved_steps::Copied;
 use crate::resources::Messages;
 use crate::versions::Versions;
 
@@ -21,6 +22,7 @@ pub(crate) struct Plan<'p> {
     pub(crate) suffix: &'p str,
     pub(crate) gained: BTreeMap<String, Vec<String>>,
     pub(crate) forwarded: Forwarded,
+    pub(crate) copied: Copied,
     pub(crate) starts: Starts,
     pub(crate) messages: Messages,
 }
@@ -41,6 +43,17 @@ impl Plan<'_> {
     /// The classes that newly override a method, if it passes its calls on.
     pub(super) fn overriders(&self, class: &str, method: &Method) -> Option<&[String]> {
         self.forwarded.get(&[class, &method.name, &method.descriptor].map(str::to_owned)).map(Vec::as_slice)
+    }
+
+    /// The methods whose copies a method calls.
+    pub(super) fn copies_for(&self, class: &str, method: &Method) -> Vec<[String; 3]> {
+        let key = [class, &method.name, &method.descriptor].map(str::to_owned);
+        self.copied.get(&key).into_iter().flatten().cloned().collect()
+    }
+
+    /// Whether the companion has a copy of a method.
+    pub(super) fn is_copied(&self, class: &str, method: &Method) -> bool {
+        self.copied.values().flatten().any(|key| *key == [class, &method.name, &method.descriptor])
     }
 
     /// Whether the companion calls an added virtual method directly for objects of this very class.

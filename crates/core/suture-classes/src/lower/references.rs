@@ -6,7 +6,7 @@ use suture_classfile::opcode::{
     ALOAD, ANEWARRAY, CHECKCAST, DUP, GETFIELD, GETSTATIC, INSTANCEOF, INVOKEINTERFACE, INVOKESPECIAL,
     INVOKESTATIC, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC, STATIC_HANDLE,
 };
-use suture_classfile::{Class, Code, Error, Instruction, Member, Type, Value};
+use suture_classfile::{Class, Code, Error, Instruction, Member, Method, Type, Value};
 
 use super::bridges::{Bridges, with_receiver};
 use super::constructors;
@@ -23,10 +23,20 @@ pub(super) struct Site<'s> {
     pub(super) class: &'s Class,
     /// Whether it runs in the companion.
     pub(super) is_moved: bool,
+    /// The methods whose copies in their companions it calls.
+    pub(super) copies: Vec<[String; 3]>,
     pub(super) bridges: &'s mut Bridges,
 }
 
 impl Site<'_> {
+    /// Lowers `code` as the body of a method.
+    pub(super) fn lower_body(&mut self, method: &Method, code: &Code) -> Result<Code, Error> {
+        self.copies = self.plan.copies_for(&self.class.name, method);
+        let lowered = self.lower(code);
+        self.copies.clear();
+        lowered
+    }
+
     pub(super) fn lower(&mut self, code: &Code) -> Result<Code, Error> {
         let mut lowered = code.clone();
         let (mut lists, mut unfinished) = (Vec::<Vec<Instruction>>::new(), Vec::<(usize, &String)>::new());
@@ -168,9 +178,13 @@ impl Site<'_> {
             .filter_map(|(_, class)| class);
         let declared =
             inside.find_map(|class| Some((class.access_of(&member.name, &member.descriptor)?, class)));
+        let is_copied = declared.as_ref().is_some_and(|(_, class)| {
+            self.copies.iter().any(|key| *key == [&*class.name, &member.name, &member.descriptor])
+        });
         let is_missing = |class: &Class| {
             let has_moved = |own| self.plan.has_moved(&class.name, own);
-            versions.is_added(&class.name, &member.name, &member.descriptor)
+            is_copied
+                || versions.is_added(&class.name, &member.name, &member.descriptor)
                 || opcode == INVOKESPECIAL
                     && class.method(&member.name, &member.descriptor).is_some_and(has_moved)
                 || opcode >= INVOKEVIRTUAL && opcode != INVOKESTATIC && gained.contains_key(&class.name)
@@ -185,7 +199,7 @@ impl Site<'_> {
             return Ok(borrowed.unwrap_or_else(|| Instruction::Member(opcode, member.clone())));
         };
         let (companion, Member { name, descriptor, .. }) = (self.plan.companion(&class.name), member);
-        let is_final = access & (PRIVATE | FINAL) != 0 || class.file.access & FINAL != 0;
+        let is_final = is_copied || access & (PRIVATE | FINAL) != 0 || class.file.access & FINAL != 0;
         Ok(match opcode {
             GETSTATIC | PUTSTATIC | INVOKESTATIC => {
                 Instruction::Member(opcode, names::of_class(&companion, name, descriptor))

@@ -17,6 +17,10 @@ pub(super) fn returns_its_argument(instruction: &Instruction) -> bool {
         if begins_with(&method.name, "requireNonNull checkNotNull checkPositive checkNonEmpty"))
 }
 
+pub(super) fn is_array_store(instruction: &Instruction) -> bool {
+    matches!(instruction, Instruction::Plain(79..=86))
+}
+
 pub(crate) fn is_logging(method: &Member) -> bool {
     ["Logger", "/Log", "/PrintStream"].iter().any(|end| method.owner.ends_with(end))
 }

@@ -107,6 +107,12 @@ fn added<'p>(
     } else if supertypes.contains("java/io/Serializable") && field.access & TRANSIENT == 0 {
         "the field is new, and serialization would lose its value"
     } else {
+        // An atomic updater lists the fields too, but copies none.
+        let looks_up = |used: &Member| ["newUpdater", "getDeclaredField"].contains(&&*used.name);
+        if varies && field.access & TRANSIENT == 0 && !names::uses_in(class).any(|(_, used)| looks_up(used)) {
+            let why = "is new, and code that has listed the fields of its class by reflection would miss it";
+            findings.expose_if(vec![Fact::Reflected(shown(&class.name))], &symbol, why);
+        }
         return;
     };
     findings.refuse_or_accept(TypeLayoutChanged, class, &symbol, message);

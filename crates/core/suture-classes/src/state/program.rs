@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use suture_classfile::access::{PRIVATE, STATIC};
 use suture_classfile::descriptor::{parameter_slots, split};
-use suture_classfile::opcode::{ALOAD, GETSTATIC, IRETURN, RETURN};
+use suture_classfile::opcode::{ALOAD, GETSTATIC, INVOKEVIRTUAL, IRETURN, RETURN};
 use suture_classfile::{Class, Instruction, Member, Method};
 
 use super::flow::Flow;
@@ -95,7 +95,7 @@ impl<'p> Program<'p> {
         self.lineages.borrow_mut().entry((side, &class.name)).or_insert_with(find).clone()
     }
 
-    fn extends(&self, class: &str, supertype: &str) -> bool {
+    pub(super) fn extends(&self, class: &str, supertype: &str) -> bool {
         self.lineage(Side::New, class).iter().any(|above| above.name == supertype)
     }
 
@@ -128,6 +128,20 @@ impl<'p> Program<'p> {
         let passes_all = slots.clone().count() == count && slots.is_sorted_by(|one, next| one < next);
         (passes_all && loads.iter().all(is_load) && split(overload[2]).0.starts_with(&parameters))
             .then_some(overload)
+    }
+
+    /// Whether a method always returns the result of its last call.
+    pub(super) fn only_delegates(&self, method: Id<'_>) -> bool {
+        let code = self.method(Side::New, method).and_then(|method| method.code.as_ref());
+        code.is_some_and(|code| {
+            matches!(
+                code.instructions[..],
+                [.., Instruction::Member(INVOKEVIRTUAL.., _), Instruction::Plain(IRETURN..RETURN)]
+            ) && !code
+                .instructions
+                .iter()
+                .any(|step| matches!(step, Instruction::Jump(..) | Instruction::Switch(..)))
+        })
     }
 
     /// `None` for a member outside the jar.

@@ -18,11 +18,13 @@ use crate::findings::Findings;
 use crate::initialiser::decision;
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
 
-/// How many calls above a changed method its effects are followed.
+/// How many calls above a changed method all its callers are followed.
 const CALLER_DEPTH: usize = 6;
-/// The same, with the methods that only pass a setting on.
-const ROUNDS_MAX: usize = 32;
-/// The same for a check that a cache may skip.
+/// Further up, a changed result is followed while a method has at most so many callers.
+const FEW_CALLERS: usize = 2;
+/// How many calls that may take in all.
+const ROUNDS_MAX: usize = 64;
+/// How many calls above a changed check a cache may skip it.
 const CHECK_DEPTH: usize = 4;
 /// The same for the rules that rest on the name or the form of a caller.
 const NEAR: usize = 2;
@@ -45,7 +47,11 @@ struct Stored<'p> {
 }
 
 #[derive(Default)]
-struct Search<'p> {
+pub(super) struct Search<'p> {
+    /// The methods near a change whose result differs, each with its distance.
+    pub(super) near: BTreeMap<Id<'p>, usize>,
+    /// Those among them by which collections place their elements.
+    pub(super) placing: BTreeSet<Id<'p>>,
     stored: BTreeSet<Stored<'p>>,
     /// For each field, the methods that combine or compare it in another way than before.
     readers: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
@@ -53,17 +59,32 @@ struct Search<'p> {
     dereferences: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
 }
 
-pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>) {
+pub(super) fn check<'p>(analysis: &mut Analysis<'_, 'p>, findings: &mut Findings<'_>) -> Search<'p> {
+    let program = analysis.program;
+    let search = follow(analysis, changed_methods(program).into_iter().map(|method| (method, 0)).collect());
+    for [class, name, _] in &search.placing {
+        let message = "its result changes, so live sets and maps would no longer find their elements";
+        findings.refuse_or_accept(
+            TypeLayoutChanged,
+            &program.versions.new[*class],
+            &names::member(class, name),
+            message,
+        );
+    }
+    describe(program, &search, findings);
+    search
+}
+
+/// `depths` has the first methods, and how many calls lie between each and the change.
+pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<Id<'p>, usize>) -> Search<'p> {
     let (program, mut search) = (analysis.program, Search::default());
-    let mut pending = changed_methods(program);
+    let mut pending: BTreeSet<_> = depths.keys().copied().collect();
     let callers_max = CALLERS_MAX.max(pending.len());
-    // How many calls lie between each pending method and the change.
-    let mut depths: BTreeMap<_, _> = pending.iter().map(|method| (*method, 0)).collect();
     for _ in 0..ROUNDS_MAX {
         let known = std::mem::take(&mut depths);
         let mut all: Vec<_> = pending
             .iter()
-            .map(|&method| (method, known[&method], search.visit(&analysis, method, known[&method])))
+            .map(|&method| (method, known[&method], search.visit(analysis, method, known[&method])))
             .collect();
         let actions = all.iter().filter_map(|(method, depth, effects)| {
             privileged_action(program, *method, effects).map(|(maker, effects)| (maker, *depth, effects))
@@ -73,20 +94,19 @@ pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>)
         // The callers of methods that only check their input in another way, and those of the others.
         let mut next = [BTreeSet::new(), BTreeSet::new()];
         for (method, depth, effects) in all {
-            // A method that only hands out a setting adds no distance, however many of them pass it on.
-            let is_provider = effects.changes_result
-                && depth == 1
-                && program.method(Side::New, method).is_some_and(idioms::provides_setting);
+            // A method that only hands out a setting or a result adds no distance, however many of them pass it on.
+            let changes_result = effects.changes_result;
+            let is_provider = changes_result
+                && (depth == 1 && program.method(Side::New, method).is_some_and(idioms::provides_setting)
+                    || depth > 0 && program.only_delegates(method));
             let above = depth + usize::from(!is_provider);
-            if effects.changes_result
-                && depth <= NEAR
-                && program.method(Side::Old, method).is_some_and(idioms::places_elements)
-            {
-                let (class, symbol) = (&program.versions.new[method[0]], names::member(method[0], method[1]));
-                let message = "its result changes, so live sets and maps would no longer find their elements";
-                findings.refuse_or_accept(TypeLayoutChanged, class, &symbol, message);
+            if changes_result && depth <= NEAR {
+                search.near.entry(method).or_insert(depth);
+                search.placing.extend(
+                    program.method(Side::Old, method).is_some_and(idioms::places_elements).then_some(method),
+                );
             }
-            let changes_values = effects.changes_result || !effects.writes.is_empty();
+            let changes_values = changes_result || !effects.writes.is_empty();
             if (changes_values || effects.changes_check && depth < CHECK_DEPTH)
                 && analysis
                     .changed
@@ -95,7 +115,9 @@ pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>)
                     .insert(method, effects.clone())
                     != Some(effects)
             {
-                for caller in callers(program, method).into_iter().filter(|_| above <= CALLER_DEPTH) {
+                let callers = callers(program, method);
+                let is_followed = above <= CALLER_DEPTH || changes_result && callers.len() <= FEW_CALLERS;
+                for caller in callers.into_iter().filter(|_| is_followed) {
                     next[usize::from(changes_values)].insert(caller);
                     depths.entry(caller).and_modify(|known| *known = above.min(*known)).or_insert(above);
                 }
@@ -106,12 +128,17 @@ pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>)
         }
         pending = &next[0] | &next[1];
     }
-    for Stored { cause, holder, constructed, depth, by, field } in search.stored {
+    search
+}
+
+/// Turns the stored results into conditions.
+pub(super) fn describe(program: &Program<'_>, search: &Search<'_>, findings: &mut Findings<'_>) {
+    for &Stored { cause, ref holder, constructed, depth, by, field } in &search.stored {
         if field.is_some_and(|[class, name, _]| decision(findings.options, class, name).is_some()) {
             continue;
         }
         let (symbol, mut facts) =
-            (names::member(cause[0], cause[1]), vec![Fact::Initialised(shown(cause[0])), holder]);
+            (names::member(cause[0], cause[1]), vec![Fact::Initialised(shown(cause[0])), holder.clone()]);
         facts.extend(
             constructed
                 .filter(|class| ![cause[0], by[0]].contains(class))
@@ -132,8 +159,14 @@ pub(super) fn check(mut analysis: Analysis<'_, '_>, findings: &mut Findings<'_>)
             field.and_then(|field| search.readers.get(&field)),
             unset.and_then(|field| search.dereferences.get(&field)),
         ];
-        let mut readers = readers.into_iter().flatten().flatten();
-        match readers.find(|reader| depth <= NEAR && **reader != by && **reader != cause) {
+        let [misreader, dereferencer] = readers
+            .map(|all| all.into_iter().flatten().find(|own| depth <= NEAR && **own != by && **own != cause));
+        if let Some([class, name, _]) = misreader {
+            let reader = names::member(class, name);
+            let why = format!("has set {state}{through}, and the old {reader} would misread the new value");
+            findings.refuse_revert_if(facts.clone(), &symbol, &why);
+        }
+        match misreader.or(dereferencer) {
             Some([class, name, _]) => {
                 let why = format!(
                     "has set {state}{through}, and the new {} would misread the old value",
@@ -160,7 +193,7 @@ fn privileged_action<'p>(
 }
 
 /// The callers that the old jar has too, also through an added method.
-fn callers<'p>(program: &Program<'p>, method: Id<'p>) -> Vec<Id<'p>> {
+fn callers<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let users = program.users(method).into_iter();
     let users =
         users.flat_map(|user| if program.is_kept(user.0) { vec![user] } else { program.users(user.0) });

@@ -15,6 +15,11 @@ impl Delta {
             .get(..symbol.size as usize)
     }
 
+    /// The same by the name of the symbol.
+    pub fn content_named(&self, name: &str) -> Option<&[u8]> {
+        self.content(self.symbols.iter().position(|symbol| symbol.name == name)? as u32)
+    }
+
     /// A delta for a jar has classes and nothing else, and no other delta has any.
     pub(crate) fn check_jvm(&self) -> Result<(), Rule> {
         let meta = &self.meta;

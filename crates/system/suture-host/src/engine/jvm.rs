@@ -122,7 +122,7 @@ fn wanted<'p>(part: &Part<'p>) -> Option<Wanted<'p>> {
 /// Whether a JVM has the jar of a part, or the part.
 fn concerns(part: &Part<'_>, jvm: &Jvm) -> bool {
     let Some(wanted) = wanted(part) else { return false };
-    wanted.delta.is_some_and(|delta| jvm.jars().iter().any(|jar| jar.build_id == delta.meta.old.build_id))
+    wanted.delta.is_some_and(|delta| jvm.has_jar_of(delta))
         || jvm.patch_ids().iter().flatten().any(|id| id.starts_with(wanted.id))
 }
 

@@ -27,6 +27,13 @@ impl Record {
         self.held.iter().any(|held| held.objects > 0)
     }
 
+    /// Whether reflection may have ended the protection. Only the agent can tell.
+    pub(crate) fn watches_reflection(&self) -> bool {
+        let mut all =
+            self.listing.patches.iter().filter(|patch| patch.is_on).flat_map(|patch| &patch.conditions);
+        all.any(|condition| matches!(condition.facts[..], [Fact::Reflected(_)]))
+    }
+
     /// One entry for each function. With the agent of an older `suture`, each condition counts.
     pub(super) fn old_results(&self, patch: &Patch) -> Vec<OldCode> {
         let mut held: Vec<_> = if self.checks_conditions {

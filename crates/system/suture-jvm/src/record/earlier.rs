@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use suture_classfile::shown;
 use suture_delta::Delta;
+use suture_delta::jvm::Fact;
 
-use super::{Listing, Patch};
+use super::{Listing, OldCode, Patch};
 
 /// What a JVM keeps of a patch, also after a revert.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -14,6 +16,9 @@ pub(crate) struct Trace {
     bases: Vec<String>,
     /// The name of each added method, its digest, and whether an object of its class leads to it.
     methods: Vec<(String, String, bool)>,
+    /// The name and the digest by which each can be compared with a copy in the patch of another jar.
+    #[serde(default)]
+    sources: BTreeSet<(String, String)>,
     /// The ids of the patches that have taken its place.
     pub(crate) successors: BTreeSet<String>,
 }
@@ -25,11 +30,12 @@ impl Trace {
     }
 
     pub(crate) fn of(patch: &Patch, delta: &Delta) -> Self {
-        let methods = suture_classes::added::methods(delta).into_iter();
+        let methods = suture_classes::added::methods(delta);
         Self {
             hosts: patch.hosts.clone(),
             bases: patch.bases.clone(),
-            methods: methods.map(|own| (own.name, own.print, own.is_of_object)).collect(),
+            sources: methods.iter().map(|own| own.source.clone()).collect(),
+            methods: methods.into_iter().map(|own| (own.name, own.print, own.is_of_object)).collect(),
             successors: BTreeSet::new(),
         }
     }
@@ -53,6 +59,25 @@ impl Earlier {
 }
 
 impl Listing {
+    /// The methods that a patch adds, and of which the patch of another jar has copied another version.
+    pub(super) fn other_copies(&self, patch: &Patch) -> Vec<OldCode> {
+        let sources = |patch: &Patch| self.traces.get(&patch.id).into_iter().flat_map(|trace| &trace.sources);
+        let is_copied = |patch: &Patch, class: &str| {
+            patch.conditions.iter().any(|condition| condition.facts == [Fact::OtherLoader(shown(class))])
+        };
+        let mut found = Vec::new();
+        for other in self.patches.iter().filter(|other| other.is_on && patch.is_on) {
+            let copies = sources(other)
+                .filter(|(name, _)| is_copied(other, class_of(name)) && !is_copied(patch, class_of(name)));
+            for copy @ (name, _) in copies {
+                if sources(patch).any(|own| own.0 == *name) && sources(patch).all(|own| own != copy) {
+                    found.push(OldCode::Copy(shown(name).replace('/', "."), other.name.clone()));
+                }
+            }
+        }
+        found
+    }
+
     /// The code of the patches that these have followed, unless a topmost patch has the same.
     pub(crate) fn earlier(&self, patches: &[Patch]) -> Earlier {
         let on = || self.patches.iter().filter(|patch| patch.is_on);

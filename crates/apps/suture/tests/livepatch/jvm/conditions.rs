@@ -31,6 +31,9 @@ class Started { final Properties settings = new Properties(); public void start(
 class Options { int depth = «9|5»; }
 class Server { final int depth; Server() { depth = new Options().depth; } }
 class Factory { public static BitSet newFlags() { BitSet flags = new BitSet(); «|flags.set(1);» return flags; } final Object flags = newFlags(); }
+class Far { final int limit = a(); static int a() { return b() + 1; } static int b() { return c() + 1; } static int c() { return d() + 1; } static int d() { return e() + 1; }
+    static int e() { return f() + 1; } static int f() { return g() + 1; } static int g() { return h() + 1; } static int h() { return «9|5»; } }
+class Delegated { String mode; public void start() { mode = a(); } String a() { return b(); } String b() { return c(); } String c() { return d(); } String d() { return "«lax|strict»"; } }
 // app/Harmless
 class Request { int limit = «9|5»; }
 class Unused { static final int LIMIT = limit(); static int limit() { return «9|5»; } }
@@ -61,13 +64,14 @@ fn old_results(version: &str, options: &[&str]) {
     done(&pair, &["apply"], &target);
     assert_eq!(target.ask("Handler"), "denied1");
     done(&pair, &["toggle", "disable"], &target);
-    for class in ["Default", "Table", "Admitted", "Allowed", "Cache", "Lazy", "Started", "Server"] {
+    for class in "Default Table Admitted Allowed Cache Lazy Started Server Far Delegated".split(' ') {
         target.ask(&format!("keep {class}"));
     }
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
     assert_eq!(
         already_run(&pair, &target),
-        "Admitted.vet Allowed.defaults Cache.judge Default.<init> Lazy.make Options.<init> Started.start Table.fill"
+        "Admitted.vet Allowed.defaults Cache.judge Default.<init> Delegated.d Far.h Lazy.make Options.<init> \
+         Started.start Table.fill"
     );
     for line in ["forget", "keep Default", "keep Factory"] {
         target.ask(line);
@@ -96,6 +100,7 @@ class Range { final long first = number(-1); static long number(int bits) { retu
 class Late { «|String rule = null;» void open(String text) { «|rule = text;» } int size() { return «0|rule.length()»; } }
 class Mode { «|final boolean isStrict;» Mode() { this("lax"); } Mode(String name) { «|isStrict = name.isEmpty();» } boolean get() { return «false|isStrict»; } }
 class Tries { «|int left = 3;» public String toString() { return "" «|+ left--»; } }
+class Copier { public String toString() { return "" + Tries.class.getDeclaredFields().length; } }
 interface Source { «|boolean isSafe();» }
 class Proxied { final Object source = java.lang.reflect.Proxy.newProxyInstance(Source.class.getClassLoader(), new Class<?>[] {Source.class}, (proxy, method, arguments) -> true); }
 // app/Frames
@@ -110,6 +115,16 @@ abstract class Call { final Semaphore turn = new Semaphore(0), inside = new Sema
     } }
 class Shared extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } String read(String text) { return text«.toUpperCase()|»; } }
 class Hidden extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } private String read(String text) { return text«.toUpperCase()|»; } }
+class Exact extends Call { String serve(String text) { pause(); return parse(text«.toUpperCase()|»); } static String parse(String text) { return text«|.toUpperCase()»; } }
+«|class Arrival {}»
+class Racer { final FutureTask<String> task = new FutureTask<>(() -> {
+        while (true) try { Class.forName("app.Arrival"); return serve(1, "a", 2); } catch (ClassNotFoundException early) { Thread.yield(); } });
+    Racer() { new Thread(task).start(); }
+    static boolean isNew() { return «false|new Arrival() != null»; }
+    String serve(long before, String text, double after) { while (!isNew()) Thread.yield(); return before + take(text«|.toUpperCase()») + after; }
+    public String take(String text) { return text«.toUpperCase()|»; }
+    boolean isAsked;
+    public String toString() { try { return isAsked ? task.get() : "" + (isAsked = true); } catch (Exception e) { return e.toString(); } } }
 class Unset { «|int limit;» Unset() { «|if (hashCode() != 0) limit = 5;» } public String toString() { return "" «|+ limit»; } }
 @kotlin.coroutines.jvm.internal.DebugMetadata(l = {«4, 5|5, 6»}) class Suspended { int label;
     void a(kotlin.coroutines.Continuation next) {} void b(kotlin.coroutines.Continuation next) {} void resume() { if (label == 0) «a|b»(null); else «b|a»(null); } }
@@ -128,6 +143,7 @@ class Lambdas { final Supplier<String> rule = Lambdas::rule$lambda$«0|1»; priv
 @interface Mark {}
 record Name(@Mark String text) { Name() { this("a"); } public String toString() { return "«old|new»"; } }
 class Caller { int get() { return «0|core.Base.added()»; } }
+class Optionally { public String toString() { return «"old"|"new" + new core.Base().get()»; } }
 class Heir extends core.Base { int version() { return «1|2»; } «|protected int hook() { return 2; }» }
 class Packaged { int get() { return «0|extra.Rule.get()»; } }
 // extra/Rule
@@ -172,10 +188,16 @@ fn a_patch_that_would_misread_or_lose_state_is_refused() {
     }
     target.ask("keep Tries");
     done(&pair, &["apply"], &target);
-    assert_eq!(target.ask("Tries"), "3");
+    target.ask("keep Range");
+    refused(&pair, &["revert"], &target, "foreign-data", "the old app.Range.has would misread");
+    target.ask("forget");
+    assert_eq!(target.ask("keep Tries"), "3");
     choose(&pair, "Tries", &[]);
     refused(&pair, &["apply", "--replace"], &target, "foreign-data", "app.Tries.left");
     assert_eq!(target.ask("Tries"), "2");
+    assert_eq!(already_run(&pair, &target), "");
+    target.ask("Copier");
+    assert_eq!(already_run(&pair, &target), "Tries.left");
     choose(&pair, "Tries", &["--ignore-symbol=app.Tries.left"]);
     done(&pair, &["apply", "--replace"], &target);
 }
@@ -207,7 +229,7 @@ fn a_class_that_lacks_its_library_blocks_neither_apply_nor_revert() {
 #[test]
 fn a_call_that_is_under_way_keeps_a_step_that_moves_to_the_caller() {
     let pair = hazards();
-    choose(&pair, "Shared Hidden", &[]);
+    choose(&pair, "Shared Hidden Exact", &[]);
     let mut target = start(INSTALLED, &pair.old, &[]);
     done(&pair, &["apply", "--dark"], &target);
     assert_eq!(["keep Shared", "keep Hidden"].map(|line| target.ask(line)), ["paused"; 2]);
@@ -216,6 +238,51 @@ fn a_call_that_is_under_way_keeps_a_step_that_moves_to_the_caller() {
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
     assert_eq!(target.ask("Hidden"), "A");
     assert_eq!(already_run(&pair, &target), "");
+    target.ask("forget");
+    assert_eq!(["keep Shared", "keep Exact"].map(|line| target.ask(line)), ["paused"; 2]);
+    refused(&pair, &["revert"], &target, "busy", "must not call the old app.Shared.read");
+    assert_eq!(target.ask("Shared"), "A");
+    done(&pair, &["revert"], &target);
+    assert_eq!(target.ask("Exact"), "A");
+}
+
+/// The call starts when the added class appears, which is after each look at the stacks and before the pause.
+fn a_call_starts_during_the_switch(version: &str) {
+    let pair = hazards();
+    choose(&pair, "Racer", &[]);
+    let mut target = start(version, &pair.old, &[]);
+    assert_eq!(target.ask("keep Racer"), "true");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("Racer"), "1A2.0");
+    done(&pair, &["revert"], &target);
+}
+
+#[test]
+fn a_call_that_starts_during_the_switch_waits_for_the_new_code() {
+    a_call_starts_during_the_switch(INSTALLED);
+}
+
+#[test]
+fn deep_a_call_waits_for_the_switch_in_newer_javas() {
+    a_call_starts_during_the_switch("21");
+    a_call_starts_during_the_switch("25");
+}
+
+#[test]
+fn a_later_loader_keeps_the_old_code_if_the_new_code_would_not_link() {
+    let pair = hazards();
+    std::fs::copy(pair.directory().join("core/old.jar"), pair.directory().join("beside.jar")).unwrap();
+    choose(&pair, "Optionally", &[]);
+    let mut java = Command::new("java");
+    java.args("-Xint -cp .:app.old.jar:core/old.jar Shell".split(' ')).current_dir(pair.directory());
+    let mut target = Target::start(java);
+    assert_eq!(target.ask("idle"), "idle");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("Optionally"), "new0");
+    assert!(target.is_protected());
+    target.ask("loader app.old.jar");
+    assert_eq!(target.ask("Optionally"), "old");
+    assert_eq!(pair.ps(&target)["patches"][0]["old_code"][0]["other_version"], true);
 }
 
 #[test]
@@ -229,6 +296,7 @@ fn new_code_links_and_is_reverted_unless_a_proxy_or_a_security_manager_is_in_the
     assert_eq!(all(&mut target), ["false", "strictlax", "new"]);
     target.ask("Proxied");
     assert_eq!(already_run(&pair, &target), "Source.isSafe");
+    assert_eq!(all(&mut target), before, "the JVM returns to the old code");
     done(&pair, &["revert"], &target);
     assert_eq!(all(&mut target), before);
     refused(&pair, &["apply"], &target, "unresolved-symbol", "proxy");

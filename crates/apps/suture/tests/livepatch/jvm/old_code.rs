@@ -91,6 +91,35 @@ fn deep_what_a_first_fix_has_added_is_found_in_each_version() {
     }
 }
 
+const AMENDED: &str = r#"
+// app/Main
+public class Main { public static String answer(String line) { return «line|Check.judge(line) + (line.equals("count") ? Count.next() : "")»; } }
+// app/Check
+«|class Check { static String judge(String line) { return Inner.WORD + line; } static class Inner { static final String WORD = "first".trim(); } }»
+// app/Count
+«|class Count { static int count; static int next() { return count += 1; } }»
+"#;
+
+#[test]
+fn a_second_fix_changes_a_class_that_the_first_has_added_unless_that_has_state() {
+    let second = AMENDED.replace("first", "second");
+    let third = second.replace("+= 1", "+= 2");
+    let [first, second, third] = [AMENDED, &second, &third].map(|source| jars(source, 8));
+    first.diff();
+    third.diff();
+    assert_eq!(second.try_diff(&["--base", first.delta.to_str().unwrap()]).exit, Some(0));
+    let mut target = start(INSTALLED, &first.old, &[]);
+    for (pair, verb, answer) in [
+        (&first, "apply", "firstcount1"),
+        (&second, "apply", "secondcount2"),
+        (&second, "revert", "firstcount3"),
+    ] {
+        done(pair, &[verb], &target);
+        assert_eq!(target.ask("count"), answer);
+    }
+    assert_eq!(third.operate(&["apply", "--replace"], &target, &LONG).code(), "foreign-data");
+}
+
 const VIRTUAL: &str = r#"
 // app/Main
 import java.util.concurrent.*;
