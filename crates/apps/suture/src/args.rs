@@ -341,6 +341,10 @@ pub(crate) struct ApplyArgs {
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
 
+    /// More deltas, such as those of the other jars of a release. A JVM switches to all of them at once
+    #[arg(value_name = "DELTA", value_hint = ValueHint::FilePath, value_parser = processes::further_delta)]
+    pub(crate) more: Vec<PathBuf>,
+
     #[command(flatten)]
     pub(crate) target: TargetArgs,
 

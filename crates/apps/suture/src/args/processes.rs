@@ -1,5 +1,7 @@
 //! `--pid`, `--name` and `--unit`: the options that select processes.
 
+use std::path::PathBuf;
+
 use clap::Args;
 use suture_host::processes::Selection;
 
@@ -33,6 +35,14 @@ impl ProcessArgs {
 /// The ids in one value of `--pid`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ids(pub(crate) Vec<i32>);
+
+/// A word that names no file is more likely meant as a process.
+pub(super) fn further_delta(word: &str) -> Result<PathBuf, String> {
+    let option = if word.bytes().all(|byte| byte.is_ascii_digit()) { "--pid" } else { "--name" };
+    let hint =
+        || format!("there is no such file; to choose processes, write `{option} {}`", word.escape_debug());
+    Some(PathBuf::from(word)).filter(|path| path.exists()).ok_or_else(hint)
+}
 
 /// Parses ids separated by commas, or by spaces as `pidof` prints them.
 fn ids(text: &str) -> Result<Ids, String> {

@@ -15,12 +15,23 @@ use crate::console::Console;
 use crate::exit::Exit;
 
 pub(super) fn run(args: &ApplyArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
-    let patch = permission::read_patch(&args.file)?;
-    act.on(subject(&patch));
-    act.flag("dark", args.dark);
-    let wanted = Use::Run { dark: args.dark };
-    permission::require(&patch, &args.file, terms(&args.trust), &wanted, &|text| console.note(text))?;
-    let patch = PatchName::File(Box::new(patch));
+    let (mut patches, wanted) = (Vec::new(), Use::Run { dark: args.dark });
+    for file in [&args.file].into_iter().chain(&args.more) {
+        let patch = permission::read_patch(file)?;
+        act.on(subject(&patch));
+        act.flag("dark", args.dark);
+        if patch.is_bundle && !args.more.is_empty() {
+            return Err(Failure::usage(format!(
+                "`{}` is a bundle, and other files are named too",
+                file.display()
+            ))
+            .help("apply a bundle by itself"));
+        }
+        permission::require(&patch, file, terms(&args.trust), &wanted, &|text| console.note(text))?;
+        patches.push(patch);
+    }
+    let patch = <[_; 1]>::try_from(patches)
+        .map_or_else(PatchName::Deltas, |[patch]| PatchName::File(Box::new(patch)));
     let request = OperationRequest {
         goal: Goal::Apply { dark: args.dark },
         replace: args.replace,

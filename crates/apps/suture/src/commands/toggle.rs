@@ -38,7 +38,7 @@ fn require(args: &ToggleArgs, patch: &PatchName, console: &Console) -> Result<()
                 console.note(text);
             })
         }
-        PatchName::Every => Err(Failure::usage("no patch is named")),
+        PatchName::Deltas(_) | PatchName::Every => Err(Failure::usage("no patch is named")),
         PatchName::Id(_) if trust_dir::find(args.trust.trust.as_deref()).is_none() => Ok(()),
         PatchName::Id(id) => Err(Failure::refused(format!("the policy can't be asked about {id}"))
             .why("this machine has a trust root, and an id says nothing about who approved the patch")

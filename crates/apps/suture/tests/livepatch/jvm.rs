@@ -4,6 +4,7 @@ mod conditions;
 mod neighbours;
 mod old_code;
 mod operations;
+mod other_jars;
 mod refusals;
 mod rewriting;
 mod state;

@@ -77,14 +77,14 @@ pub fn named(patch: &PatchName) -> Option<Subject> {
     match patch {
         PatchName::File(patch) => Some(subject(patch)),
         PatchName::Id(id) => Some(delta(id)),
-        PatchName::Every => None,
+        PatchName::Deltas(_) | PatchName::Every => None,
     }
 }
 
 fn bundle(patch: &PatchName) -> Option<Subject> {
     match patch {
         PatchName::File(patch) if patch.is_bundle => Some(subject(patch)),
-        PatchName::File(_) | PatchName::Id(_) | PatchName::Every => None,
+        PatchName::File(_) | PatchName::Deltas(_) | PatchName::Id(_) | PatchName::Every => None,
     }
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::entries::{concerned, entries};
 use super::new_processes;
+use super::outcome::End;
 use super::patch_name::{Part, PatchName};
 use super::process::Process;
 use super::row::{Row, Unexamined};
@@ -89,6 +90,16 @@ pub fn run(
     act.on_each(concerned(&parts, &pids));
     act.on_first_interruption(|| engine().0.iter().for_each(|engine| engine.interrupt()))?;
     let mut rows = operate_on_all(request, &parts, &pids, stop);
+    // An engine skips the deltas of other builds, as a bundle has them. By itself, such a delta gets its refusal.
+    for part in
+        parts.iter().filter(|_| matches!((patch, targets), (PatchName::Deltas(_), Targets::Chosen(_))))
+    {
+        let is_settled =
+            |row: &Row| Some(&*row.patch) == part.id() || matches!(row.outcome.end, End::Refused(_));
+        let skipped = pids.iter().filter(|pid| !rows.iter().any(|row| row.pid == **pid && is_settled(row)));
+        let skipped: Vec<_> = skipped.copied().collect();
+        rows.extend(operate_on_all(request, &[*part], &skipped, stop));
+    }
     if matches!(targets, Targets::All) && !rows.is_empty() {
         let again = |pids: &[i32]| {
             act.on_each(concerned(&parts, pids));

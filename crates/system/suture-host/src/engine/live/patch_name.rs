@@ -16,6 +16,8 @@ const ID_LEN: usize = 64;
 pub enum PatchName {
     /// A file.
     File(Box<Patch>),
+    /// The files of several deltas, of which each chosen process needs all.
+    Deltas(Vec<Patch>),
     /// The id of a delta, or the beginning of one, in lower-case hex.
     Id(String),
     /// Every patch of the process.
@@ -59,20 +61,18 @@ impl PatchName {
 
     /// Its deltas, each after its base patches.
     pub fn parts(&self) -> Vec<Part<'_>> {
-        match self {
-            Self::Id(id) => vec![Part::Id(id)],
-            Self::Every => vec![Part::Every],
-            Self::File(patch) => {
-                let mut deltas: Vec<_> = patch
-                    .payloads
-                    .iter()
-                    .filter_map(|(payload, facts)| Some((payload.delta()?, facts)))
-                    .collect();
-                // A delta lists more base patches than any of its bases does.
-                deltas.sort_by_key(|(_, facts)| facts.on.len());
-                deltas.into_iter().map(|(delta, facts)| Part::Delta(delta, &facts.id)).collect()
-            }
-        }
+        let files = match self {
+            Self::Id(id) => return vec![Part::Id(id)],
+            Self::Every => return vec![Part::Every],
+            Self::File(patch) => std::slice::from_ref(&**patch),
+            Self::Deltas(patches) => patches,
+        };
+        let payloads = files.iter().flat_map(|patch| &patch.payloads);
+        let mut deltas: Vec<_> =
+            payloads.filter_map(|(payload, facts)| Some((payload.delta()?, facts))).collect();
+        // A delta lists more base patches than any of its bases does.
+        deltas.sort_by_key(|(_, facts)| facts.on.len());
+        deltas.into_iter().map(|(delta, facts)| Part::Delta(delta, &facts.id)).collect()
     }
 }
 
