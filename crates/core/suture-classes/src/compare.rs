@@ -22,7 +22,7 @@ use crate::moved_steps::Copied;
 use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
 use crate::{
-    coroutines, emit, fields, forwarding, helpers, linkage, lower, moved_steps, names, numbered, removed,
+    coroutines, emit, fields, forwarding, imports, linkage, lower, moved_steps, names, numbered, removed,
     report, resources, selection, shapes, stacking, state,
 };
 
@@ -82,7 +82,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
             .find_map(|jar| jar.read(&format!("{name}.class")).ok())
             .or_else(|| (input.library)(name))
     };
-    let foreign = helpers::copy([&mut old, &mut new], [&library, input.new_library], &mut findings);
+    let foreign = imports::copy([&mut old, &mut new], [&library, input.new_library], &mut findings);
     let (renaming, copied) = renaming(&old, &new, &suffix, &mut findings);
     let versions = Versions::new(old, renaming.apply(&new).map_err(unwritable)?, &library);
     let releases = [&old_jar, &new_jar].map(|jar| jar.maven_record()?.remove("version"));

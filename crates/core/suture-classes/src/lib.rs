@@ -27,7 +27,7 @@ mod fields;
 mod findings;
 mod forwarding;
 pub mod graft;
-mod helpers;
+mod imports;
 mod initialiser;
 pub mod jar;
 mod linkage;
