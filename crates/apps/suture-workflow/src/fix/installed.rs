@@ -47,7 +47,8 @@ pub(super) fn install(name: &str, rule: Table, bundle: &[u8]) -> Result<(), Stri
     kept.go_to(Side::New).map(drop)
 }
 
-/// Restarts the daemon that a word names, or any, with the files from before its last update. Returns what was done.
+/// Restarts the daemon that a word names, or the one updated last, with the files from before its last update.
+/// Returns what was done.
 pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec<String>, Failure> {
     require_root("fix")?;
     let _lock = footprint::lock_to_install()?;
@@ -63,6 +64,7 @@ pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec
     let of_pid =
         |pid: &i32| [suture_host::processes::units(*pid), vec![suture_host::software::name(*pid)]].concat();
     let names: Vec<_> = pids.iter().flat_map(of_pid).chain(target.map(str::to_owned)).collect();
+    let count = all.len();
     for kept in all.into_iter().rev().map(Kept) {
         let failed = |why: String| {
             Failure::by_target(format!("the update in {} can't be rolled back", kept.0.display()))
@@ -86,7 +88,14 @@ pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec
             if !is_dry {
                 kept.go_to(Side::Old).map_err(failed)?.iter().for_each(|note| voice.note(note));
             }
-            return Ok(vec![format!("the update to {}", update.to)]);
+            if target.is_none() && count > 1 {
+                voice.note(&format!(
+                    "this rolls back only the latest of {count} updates; run it again for the one before, or name a daemon"
+                ));
+            }
+            let daemon =
+                update.subject.rsplit_once("-restart-").map_or(update.subject.as_str(), |(daemon, _)| daemon);
+            return Ok(vec![format!("the update of {daemon} to {}", update.to)]);
         }
     }
     Ok(Vec::new())
