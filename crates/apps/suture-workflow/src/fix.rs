@@ -3,7 +3,6 @@
 pub(crate) mod installed;
 pub(crate) mod keeper;
 mod proofs;
-mod refusals;
 mod restart;
 mod selection;
 
@@ -19,7 +18,8 @@ use suture_host::software::{self, Running};
 use suture_host::trust::trust_dir;
 use suture_host::{Failure, processes};
 use suture_proposal::daemons::Daemon;
-use suture_proposal::update::{Fate, Fates, Update, merge};
+use suture_proposal::update::{Fate, Fates, Target, Update, merge};
+use suture_proposal::upstream::UpstreamTests;
 use suture_proposal::{Authorship, marks};
 use suture_trust::Probed;
 
@@ -27,12 +27,13 @@ pub use self::installed::undo as undo_restarts;
 use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
 use self::proofs::Proofs;
-pub use self::refusals::Reasons;
 pub use self::restart::{Restart, RestartState};
 use self::selection::{Scope, await_start, names, unknown};
 use crate::Voice;
 use crate::machine::{daemons, footprint, require_root};
 use crate::patches::make::{Maker, obstacle};
+pub use crate::patches::refusals::Reasons;
+use crate::patches::refusals::Refusals;
 use crate::patches::{Supply, rehearse};
 use crate::prerequisites::{MissingTools, unsupported_go};
 use crate::scan::report::{Report, Row};
@@ -52,6 +53,8 @@ pub struct Request<'a> {
     pub probation: Duration,
     /// Whether members of consensus groups are patched too.
     pub members: bool,
+    /// Whether fixes are built although an earlier build has refused them.
+    pub again: bool,
 }
 
 /// The vulnerabilities of the chosen processes.
@@ -101,6 +104,14 @@ pub struct Finding {
     /// The programs that its build needs and this machine lacks.
     #[serde(skip_serializing_if = "MissingTools::is_empty")]
     pub missing_tools: MissingTools,
+    /// Upstream's tests of the fixes that were ported just now.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tests: UpstreamTests,
+    #[serde(skip)]
+    refusals: Refusals,
+    /// Whether it has a patch, and another build may close more.
+    #[serde(skip)]
+    is_retried: bool,
 }
 
 impl Finding {
@@ -264,7 +275,7 @@ impl Request<'_> {
                     });
                 }
             }
-            finding.refused_before = refusals::of(&finding.update);
+            finding.refused_before = finding.refusals.reasons();
             finding.refused_before.retain(|id, _| !finding.fates.contains_key(id));
             survey.updates.push(finding);
         }
@@ -281,11 +292,21 @@ impl Request<'_> {
             .filter(|file| builds.contains(&file.build) && file.replaced_by.as_ref() != Some(&update.to))
             .filter_map(|file| Some(file.package()?.name.clone()))
             .collect();
-        let (fates, refused_before, missing_tools) = Default::default();
-        let mut finding = Finding { update, processes, packages, fates, refused_before, missing_tools };
-        if let Some(fates) = keeper.in_force(&finding.update, &finding.daemons()) {
-            return Finding { fates, ..finding };
-        }
+        let has_jar = update.targets.iter().any(Target::is_jar);
+        let jvms: Vec<_> = processes.values().flatten().copied().filter(|_| has_jar).collect();
+        let refusals = Refusals::of(&update, self.supply, &jvms);
+        let (fates, refused_before, missing_tools, tests, is_retried) = Default::default();
+        let mut finding = Finding {
+            update,
+            processes,
+            packages,
+            fates,
+            refused_before,
+            missing_tools,
+            tests,
+            refusals,
+            is_retried,
+        };
         let member =
             finding.daemons().into_iter().find(|own| !self.members && daemons::is_member(own, running));
         let grouped = member.map(|own| {
@@ -312,7 +333,26 @@ impl Request<'_> {
             }
         }
         finding.fates.retain(|id, _| !tried.contains(id));
-        if !tried.is_empty() && keeper.bundle_for(&finding.update).is_none() {
+        let kept = keeper.fates_of(&finding.update);
+        if let Some(fates) = keeper.in_force(&finding.update, &finding.daemons()) {
+            finding.fates = fates;
+            let known = finding.refusals.conclusive().filter(|_| !self.again);
+            for id in
+                tried.iter().filter(|id| matches!(kept.and_then(|kept| kept.get(*id)), Some(Fate::Open(_))))
+            {
+                match known.map(|known| known.get(id)) {
+                    Some(Some(open @ Fate::Open(_))) => drop(finding.fates.insert(id.clone(), open.clone())),
+                    Some(_) => {}
+                    None => {
+                        finding.fates.remove(id);
+                        finding.is_retried = true;
+                    }
+                }
+            }
+        } else if let Some(known) = finding.refusals.without_patch().filter(|_| !self.again && kept.is_none())
+        {
+            finding.fates.extend(known.clone().into_iter().filter(|(id, _)| tried.contains(id)));
+        } else if !tried.is_empty() && kept.is_none() {
             finding.missing_tools = MissingTools::to_build(&finding.update, self.supply);
             if let Some(why) = finding.missing_tools.obstacle() {
                 finding.fates.extend(tried.into_iter().map(|id| (id, Fate::Open(why.clone()))));
@@ -333,13 +373,15 @@ impl Request<'_> {
     /// Builds and applies each update that is due, and waits for the end of its probation.
     pub fn carry_out(&self, survey: &mut Survey, voice: &dyn Voice) -> Result<(), Failure> {
         let _lock = footprint::lock_to_install()?;
-        for finding in survey.updates.iter_mut().filter(|own| own.is_due()) {
+        'updates: for finding in survey.updates.iter_mut().filter(|own| own.is_due()) {
             finding.refused_before.clear();
             let update = &finding.update;
             let mut probed = Probed::default();
-            let (bundle, fates) = if let Some(kept) = Keeper::read()?.bundle_for(update) {
-                kept
-            } else {
+            let (bundle, fates) = 'made: {
+                let kept = match Keeper::read()?.bundle_for(update) {
+                    Some(kept) if !finding.is_retried => break 'made kept,
+                    kept => kept,
+                };
                 let maker = Maker {
                     supply: self.supply,
                     marks: marks::of(update, self.members),
@@ -349,10 +391,18 @@ impl Request<'_> {
                 };
                 let made = maker.make(update)?;
                 Proofs::remember(update, &made.fates)?;
-                refusals::remember(update, &made.fates)?;
+                finding.refusals.remember(&made);
+                finding.tests.clone_from(&made.tests);
+                if let Some((bundle, fates)) = kept.filter(|(_, fates)| !made.closes_more_than(fates)) {
+                    let newer = |(id, fate): (String, Fate)| match (made.fates.get(&id), fate) {
+                        (Some(Fate::Open(why)), Fate::Open(_)) => (id, Fate::Open(why.clone())),
+                        (_, fate) => (id, fate),
+                    };
+                    break 'made (bundle, fates.into_iter().map(newer).collect());
+                }
                 if made.deltas.is_empty() {
                     finding.fates = made.fates;
-                    continue;
+                    continue 'updates;
                 }
                 let is_lost = |row: &&Row| {
                     row.verdict == ScanVerdict::Patched
@@ -362,7 +412,7 @@ impl Request<'_> {
                 if let Some(Row { id, .. }) = survey.report.verdicts.iter().find(is_lost) {
                     let why = format!("its patch would replace the one for {id}, and leave that open");
                     finding.fates = keeper::settled(made.fates, Some(&why));
-                    continue;
+                    continue 'updates;
                 }
                 for (id, known) in introduced(update, &made.raised, self.supply, voice) {
                     voice.note(&format!("the patch introduces {id}: {}", known.title));
@@ -376,7 +426,7 @@ impl Request<'_> {
                 if let Some(summary) = rehearse::as_offered(&bundle, (update, &made), self.supply, voice)? {
                     if let Some(why) = summary.failure() {
                         finding.fates = keeper::settled(made.fates, Some(&why));
-                        continue;
+                        continue 'updates;
                     }
                     probed = summary.verified;
                 }

@@ -1,6 +1,7 @@
 //! The commands of a team, and the builder that proposes for it.
 
 pub mod approve;
+mod batches;
 pub mod builder;
 mod cases;
 pub mod init;

@@ -158,7 +158,7 @@ impl Maker<'_> {
         let delta = Delta { bytes, facts, fixed_build: None, origin, diff: String::new(), fates: closed };
         Ok(Remade {
             update,
-            made: Made { deltas: vec![delta], fates, raised: Vec::new() },
+            made: Made { deltas: vec![delta], fates, ..Made::default() },
             files: service.files,
         })
     }

@@ -1,5 +1,7 @@
 //! Makes the bundle of a proposal, and reads its documents again.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use suture_bundle::dossier::{Dossier, Draft, Origin, Stated, draft, lint};
 use suture_bundle::{Bundle, Contents, DOSSIER, Facts, Member, MemberName, payload_name};
@@ -10,6 +12,7 @@ use suture_fleet_api::software::Component;
 use crate::answers::{Authorship, derive};
 use crate::plan::Plan;
 use crate::update::{Fate, Fates, Update};
+use crate::upstream::UpstreamTests;
 
 const RECORD: &str = "documents/proposal.json";
 const PLAN: &str = "documents/plan.toml";
@@ -25,6 +28,12 @@ pub struct Made {
     pub fates: Fates,
     /// The component versions that the deltas bring in, including dependencies that were raised on the way.
     pub raised: Vec<Component>,
+    /// The same by the build-id of each delta.
+    pub raised_in: BTreeMap<String, Vec<Component>>,
+    /// Upstream's tests of the ported fixes that go live.
+    pub tests: UpstreamTests,
+    /// Whether the same inputs would leave the same vulnerabilities open. After a failed download, they may not.
+    pub is_conclusive: bool,
 }
 
 /// One delta.
@@ -57,6 +66,23 @@ pub struct Record {
     /// The component versions that the deltas bring in, including dependencies that were raised on the way.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub raised: Vec<Component>,
+    /// The same by build-id, if there are several deltas.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    raised_in: BTreeMap<String, Vec<Component>>,
+    /// Upstream's tests of the ported fixes that go live, as they ran for the author.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tests: UpstreamTests,
+}
+
+impl Record {
+    /// The versions that the delta for one build brings in.
+    pub fn raised_in(&self, build: &str) -> &[Component] {
+        if self.raised_in.is_empty() {
+            &self.raised
+        } else {
+            self.raised_in.get(build).map_or(&[], Vec::as_slice)
+        }
+    }
 }
 
 /// The bundle of a proposal, read.
@@ -74,6 +100,29 @@ pub struct Opened {
 }
 
 impl Made {
+    /// The result of building [`Update::combined`] of the updates that these are for.
+    pub fn combined(parts: &[&Self]) -> Self {
+        let mut all = Self { is_conclusive: parts.iter().all(|part| part.is_conclusive), ..Self::default() };
+        for part in parts.iter().copied().cloned() {
+            all.deltas.extend(part.deltas);
+            crate::update::merge(&mut all.fates, part.fates);
+            all.raised.extend(part.raised);
+            all.raised_in.extend(part.raised_in);
+            for (id, tests) in part.tests {
+                all.tests.entry(id).or_default().extend(tests);
+            }
+        }
+        all.deltas.sort_by(|one, other| one.facts.old_build_id.cmp(&other.facts.old_build_id));
+        all.raised.sort();
+        all.raised.dedup();
+        all
+    }
+
+    /// Whether its patch closes a vulnerability that one with these fates doesn't.
+    pub fn closes_more_than(&self, earlier: &Fates) -> bool {
+        self.fates.iter().any(|(id, fate)| *fate == Fate::Live && earlier.get(id) != Some(fate))
+    }
+
     /// The changes of the source, each once.
     pub fn diff(&self) -> String {
         let own = self
@@ -133,6 +182,8 @@ impl Made {
             accepted: accepted.to_vec(),
             fates: self.fates.clone(),
             raised: self.raised.clone(),
+            raised_in: if self.deltas.len() > 1 { self.raised_in.clone() } else { BTreeMap::new() },
+            tests: self.tests.clone(),
         };
         let (record, diff) = (serde_json::to_string_pretty(&record).map_err(words)?, self.diff());
         let texts = [
@@ -207,6 +258,8 @@ impl Opened {
             Some("the update changes a file for which the bundle has no delta".to_owned())
         } else if let Some(raised) = made.raised.iter().find(|raised| !is_recorded(raised)) {
             Some(format!("it brings in {} {}, which its record omits", raised.name, raised.version))
+        } else if !self.record.raised_in.is_empty() && self.record.raised_in != made.raised_in {
+            Some("its record names other versions for a file than its delta brings in".to_owned())
         } else if made.diff() != self.diff {
             Some("the source change that it shows is not the one that was built".to_owned())
         } else {

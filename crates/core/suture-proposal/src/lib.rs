@@ -21,5 +21,6 @@ pub mod restart;
 pub mod review;
 pub mod team;
 pub mod update;
+pub mod upstream;
 
 pub use answers::{Authorship, is_answer};

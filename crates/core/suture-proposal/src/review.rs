@@ -12,6 +12,7 @@ use crate::answers::{UNKNOWN_CLASS, basis};
 use crate::bundle::{Opened, Record};
 use crate::plan::Plan;
 use crate::update::{Fate, Target};
+use crate::upstream::sentences;
 
 type Rows = Vec<(Basis, String)>;
 
@@ -20,8 +21,9 @@ pub fn page(opened: &Opened, digest: Digest, statements: &[u8], root: &TrustRoot
     let answers = &opened.dossier.answers;
     let derived = |lines: Vec<String>| lines.into_iter().map(|line| (Derived, line)).collect();
     let probed = probed(digest, statements, root);
+    let tests = opened.record.tests.iter().flat_map(|(id, tests)| sentences(id, tests));
     let sections: [(&str, Rows); 6] = [
-        ("Vulnerabilities", derived(holes(opened, &probed))),
+        ("Vulnerabilities", derived(holes(opened, &probed).into_iter().chain(tests).collect())),
         ("Built from", builds(opened)),
         (
             "What it touches",

@@ -107,6 +107,24 @@ pub fn ported<'a>(
 }
 
 impl Update {
+    /// One update for several files of a daemon, whose name is `subject`.
+    pub fn combined(subject: &str, parts: &[&Self]) -> Self {
+        let versions: Vec<_> = parts.iter().map(|part| format!("{} {}", part.subject, part.to)).collect();
+        Self {
+            subject: subject.to_owned(),
+            to: versions.join(", "),
+            holes: parts.iter().flat_map(|part| part.holes.clone()).collect(),
+            introduces: parts.iter().flat_map(|part| part.introduces.clone()).collect(),
+            log: parts.iter().flat_map(|part| part.log.clone()).collect(),
+            targets: parts.iter().flat_map(|part| part.targets.clone()).collect(),
+        }
+    }
+
+    /// Whether it is for jars from Maven.
+    pub fn is_of_maven(&self) -> bool {
+        self.steps().all(|step| step.from.ecosystem == Ecosystem::Maven)
+    }
+
     /// Such as `pgbouncer-1.18.0-1-deb12u2`.
     pub fn name(&self) -> String {
         const VERSION_BYTES_MAX: usize = 28;

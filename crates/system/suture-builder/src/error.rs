@@ -168,6 +168,15 @@ impl BuildError {
         move |error| Self::Failed { what, error }
     }
 
+    /// Whether the network, the machine or its tools may be the cause, so that a later attempt can succeed.
+    pub(crate) fn may_be_transient(&self) -> bool {
+        match self {
+            Self::Port(error) => matches!(error, PortError::NoCommit { .. } | PortError::NoTwin { .. }),
+            Self::Go(error) => matches!(error, GoError::NoModule { .. } | GoError::FromDirectory { .. }),
+            _ => true,
+        }
+    }
+
     /// The remedy, in one sentence.
     pub fn help(&self) -> String {
         match self {

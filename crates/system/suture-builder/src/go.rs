@@ -1,12 +1,13 @@
 //! Gives builds of Go their link maps. A wrapper of `go` keeps what each link was made from, and changes no result.
 
-mod files;
+pub(crate) mod files;
 pub(crate) mod fixes;
 pub(crate) mod flags;
 pub(crate) mod modules;
 mod port;
 pub(crate) mod recipe;
 pub(crate) mod requirements;
+pub(crate) mod suite;
 pub(crate) mod versions;
 
 use std::fs;

@@ -114,6 +114,22 @@ impl Isolated {
         Ok(())
     }
 
+    /// The same for another command of Go, whose modules the shell command `download` fetches.
+    pub(crate) fn prepare_for(
+        &mut self,
+        download: &str,
+        watch: &Watch,
+        scratch: &mut Scratch,
+        modules: &[(PathBuf, PathBuf)],
+    ) -> Result<(), BuildError> {
+        let usual = self.go.as_mut().map(|go| std::mem::replace(&mut go.download, download.to_owned()));
+        let result = self.prepare(watch, scratch, modules);
+        if let Some((go, usual)) = self.go.as_mut().zip(usual) {
+            go.download = usual;
+        }
+        result
+    }
+
     fn sandbox(
         &mut self,
         watch: &Watch,

@@ -45,6 +45,7 @@ mod running;
 mod sandbox;
 mod scratch;
 pub mod series;
+mod test_build;
 mod tree;
 pub mod update;
 mod wrappers;
@@ -65,6 +66,7 @@ pub use package::{
 };
 pub use package_file::PackageFile;
 pub use ports::blame::Complaint;
+pub use ports::testing::{Outcomes, Test, Tester};
 pub use ports::{FixState, Ports, Trial};
 pub use provenance::{Provenance, Record, Shipped, Tool};
 pub use rewrite::{Decisions, Rewritten};
@@ -271,12 +273,17 @@ impl Builds {
 
     /// Takes the last fix out, and builds with this one.
     pub fn with(&mut self, fix: &[u8], on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
+        self.undo()?;
+        self.add_and_build(crate_versions::split(fix).0, fix, on_stage)
+    }
+
+    fn undo(&mut self) -> Result<(), BuildError> {
         while let Some(last) = self.applied.pop() {
-            self.watch.staged(on_stage, |_| {
+            self.watch.staged(&mut |_| (), |_| {
                 patch::undo(&self.watch, &self.scratch.tree(), &self.scratch.path("patch"), &last)
             })?;
         }
-        self.add_and_build(crate_versions::split(fix).0, fix, on_stage)
+        Ok(())
     }
 
     /// Adds a change to the copy. The record names `fix`.

@@ -1,23 +1,26 @@
 //! Ports the fix of each vulnerability by itself, and finds the fixes that can go live together. Go and jars share this part.
 //!
 //! ```text
-//!  recipe, commits, releases ─► changes ─► search ─► merge ─► one diff ─► build and comparison
-//!                                            ▲                                   │
-//!                                            └────────────── blame ◄─────────────┘
+//!  recipe, commits, releases ─► changes ─► search ─► merge ─► one diff ─► build and comparison ─► upstream's tests
+//!                                            ▲                                   │                       │
+//!                                            └────────────── blame ◄─────────────┴───────────────────────┘
 //! ```
 
 pub(crate) mod blame;
 pub(crate) mod changes;
 pub(crate) mod commits;
 pub(crate) mod search;
+pub(crate) mod testing;
 pub(crate) mod text;
 
 use std::collections::BTreeSet;
+use std::time::Instant;
 
 use suture_advisory::recipe::Take;
 use suture_delta::report::Report;
 
 use self::blame::Complaint;
+use self::testing::{Outcomes, Test};
 use crate::{BuildError, ModuleFix, Pair};
 
 /// What has become of one fix.
@@ -61,6 +64,19 @@ pub trait Ports {
     fn report(&mut self, trial: &BTreeSet<usize>, complaints: &[Complaint]);
     /// Whether a comparison names a changed function in the files of this change.
     fn shows_in(&self, change: usize, report: &Report) -> bool;
+    /// The tests that a change adds, and then those that it alters.
+    fn tests(&self, change: usize) -> Vec<Test>;
+    /// Runs tests of one suite on the source with these changes. No test starts after the deadline.
+    fn run_tests(
+        &mut self,
+        tests: &[Test],
+        trial: &BTreeSet<usize>,
+        deadline: Instant,
+    ) -> Result<Outcomes, BuildError>;
+    /// Refuses an accepted change after all. The other changes are then tried again.
+    fn reject(&mut self, change: usize, why: String);
+    /// Whether a source of a fix was missing for a reason that may pass, such as a failed download.
+    fn lacks_source(&self, fix: usize) -> bool;
     /// The state of each fix, after the last trial.
     fn states(&self) -> Vec<FixState>;
     /// The smallest change of upstream that is known to contain a fix, as the start of a recipe.

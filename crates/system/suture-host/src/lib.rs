@@ -27,6 +27,7 @@ mod origin;
 pub mod pipeline;
 pub mod processes;
 pub mod publishing;
+pub mod renewal;
 pub mod reproduce;
 pub mod signer;
 pub mod software;

@@ -23,6 +23,7 @@ use suture_builder::series::Verdict;
 use suture_builder::{Coverage, PackageFile, Pair, Shipped, Stage};
 use suture_fleet_api::software::Component;
 use suture_proposal::update::Fate;
+use suture_proposal::upstream::UpstreamTest;
 
 pub use self::request::{Package, PackageFix, Project, ProjectFix, Request, Subject, single_patch};
 pub use self::witnesses::obstacles;
@@ -54,6 +55,10 @@ pub struct Ported {
     pub fate: Fate,
     /// If not, the start of a recipe.
     pub draft: Option<Take>,
+    /// If so, the results of the tests that come with it.
+    pub tests: Vec<UpstreamTest>,
+    /// Whether it stays open for a reason that may pass, such as a failed download.
+    pub may_be_transient: bool,
 }
 
 /// The comparisons of a request.

@@ -161,6 +161,11 @@ impl Keeper {
         self.patches.iter().rfind(|kept| covers(&kept.record.update))
     }
 
+    /// What the build of the kept patch has done about the vulnerabilities of an update.
+    pub(super) fn fates_of(&self, update: &Update) -> Option<&Fates> {
+        self.covering(update).map(|kept| &kept.record.fates)
+    }
+
     /// The bundle of an update that has been built before.
     pub(super) fn bundle_for(&self, update: &Update) -> Option<(Vec<u8>, Fates)> {
         self.covering(update).map(|kept| (kept.bundle.clone(), kept.record.fates.clone()))

@@ -34,6 +34,9 @@ pub struct Restart {
     pub update: Update,
     /// What it does about each open vulnerability.
     pub fates: Fates,
+    /// Why only its probation has judged the new version, if so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_rehearsed: Option<String>,
     /// How far it is.
     #[serde(flatten)]
     pub state: RestartState,
@@ -57,7 +60,14 @@ impl Restart {
     fn new(running: &Running, planner: &Planner<'_>, (update, mut fates): (Update, Fates)) -> Self {
         fates.retain(|id, _| planner.open.contains(id));
         let state = if update.targets.is_empty() { RestartState::Useless } else { RestartState::Offered };
-        Self { daemon: daemon(&running.service), pids: running.pids.clone(), update, fates, state }
+        Self {
+            daemon: daemon(&running.service),
+            pids: running.pids.clone(),
+            update,
+            fates,
+            not_rehearsed: None,
+            state,
+        }
     }
 }
 
@@ -216,7 +226,10 @@ impl Request<'_> {
         let bundle = made.bundle(&restart.update, &[], authorship).map_err(Failure::unexpected)?;
         match rehearse::restart(&bundle, &restart.update, &running.service, supply, voice) {
             // The old version fails there too, so only the probation can judge the new one.
-            Err(failure) if failure.code != INTERRUPTED => voice.note(&reason(&failure)),
+            Err(failure) if failure.code == rehearse::NOT_DERIVABLE => {
+                voice.note(&reason(&failure));
+                restart.not_rehearsed = Some(reason(&failure));
+            }
             result => result?.0.failure().map_or(Ok(()), |why| Err(Failure::refused(why)))?,
         }
         Ok(Some(bundle))

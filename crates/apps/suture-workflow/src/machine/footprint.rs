@@ -56,7 +56,7 @@ pub(crate) const FIX: Parts = &[
     ),
 ];
 pub(crate) const CACHE: Parts = &[(
-    Part::Directory(Supply::CACHE, &["advisories", "packages", "review", "roots"]),
+    Part::Directory(Supply::CACHE, &["advisories", "packages", "refusals", "review", "roots"]),
     "builds and downloads, about 1 GB for each package",
 )];
 pub(crate) const PROGRAM: Parts = &[(Part::Program, "the copy of this program that the services run")];

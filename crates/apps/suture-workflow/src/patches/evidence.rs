@@ -9,6 +9,7 @@ use suture_fleet_api::software::Component;
 use suture_host::pipeline::Outcome;
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::update::{Fate, Fates, Step, Target, halved, merge};
+use suture_proposal::upstream::UpstreamTests;
 
 const NO_VERDICT: &str = "the build has given no verdict";
 
@@ -24,6 +25,9 @@ pub(super) struct Evidence<'t> {
     pub(super) is_ported: bool,
     /// Whether a local JVM would keep results of the old code.
     pub(super) leaves_old_state: bool,
+    pub(super) tests: UpstreamTests,
+    /// Whether nothing has failed that may work another time, such as a download.
+    pub(super) is_conclusive: bool,
     /// The results for the code of this file alone.
     code: Fates,
     /// The vulnerabilities whose fix may also be outside any code that is compared.
@@ -41,6 +45,8 @@ impl<'t> Evidence<'t> {
             target,
             is_ported: false,
             leaves_old_state: false,
+            tests: UpstreamTests::new(),
+            is_conclusive: true,
             delta,
             taken,
             raised,
@@ -149,8 +155,9 @@ impl<'t> Evidence<'t> {
 
 /// Each family has the files that may run in one process. `loaded` has the paths that local processes use.
 pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>, loaded: &[&str]) -> Made {
-    let mut made = Made::default();
+    let mut made = Made { is_conclusive: true, ..Made::default() };
     for files in families {
+        made.is_conclusive &= files.iter().all(|file| file.is_conclusive);
         let mut fates = Fates::new();
         for file in &files {
             merge(&mut fates, file.code.clone());
@@ -175,8 +182,14 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
             }
         }
         for file in files.into_iter().filter(|_| has_fixed_code) {
+            if file.delta.is_some() && !file.raised.is_empty() {
+                made.raised_in.insert(file.target.build.clone(), file.raised.clone());
+            }
             made.deltas.extend(file.delta.map(|delta| Delta { fates: fates.clone(), ..delta }));
             made.raised.extend(file.raised);
+            for (id, tests) in file.tests {
+                made.tests.entry(id).or_default().extend(tests);
+            }
         }
         merge(&mut made.fates, fates);
     }

@@ -6,6 +6,7 @@ use suture_bundle::Payload;
 use suture_fleet_api::software::Component;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
+use suture_host::failure::Kind;
 use suture_host::pipeline::{Built, Outcome, PackageFix, Subject, obstacles};
 use suture_host::software::Running;
 use suture_proposal::bundle::{Delta, Made};
@@ -53,9 +54,13 @@ pub(crate) fn prepare_twin(
 }
 
 /// The fate of the vulnerabilities whose build has failed. Only an interruption stays an error.
-fn open_after(result: Result<(), Failure>) -> Result<Option<Fate>, Failure> {
+fn open_after(result: Result<(), Failure>, evidence: &mut Evidence<'_>) -> Result<Option<Fate>, Failure> {
     match result {
-        Err(failure) if failure.code != INTERRUPTED => Ok(Some(Fate::Open(reason(&failure)))),
+        Err(failure) if failure.code != INTERRUPTED => {
+            // Any other failure may pass, or the user may remove its cause.
+            evidence.is_conclusive &= failure.kind == Kind::Analysis;
+            Ok(Some(Fate::Open(reason(&failure))))
+        }
         result => result.map(|()| None),
     }
 }
@@ -102,7 +107,10 @@ impl Maker<'_> {
             return Ok(whole);
         }
         let ported = ported()?;
-        Ok(if ported.closed().len() > closed.len() { ported } else { whole })
+        let is_conclusive = whole.is_conclusive && ported.is_conclusive;
+        let mut better = if ported.closed().len() > closed.len() { ported } else { whole };
+        better.is_conclusive = is_conclusive;
+        Ok(better)
     }
 
     /// After the ports, whole releases are added one by one. Each stays in if the patch still goes live. Else an earlier one is tried.
@@ -113,7 +121,7 @@ impl Maker<'_> {
     ) -> Result<Evidence<'t>, Failure> {
         let mut evidence = Evidence::new(target);
         let (ported, whole): (Vec<_>, Vec<_>) = target.steps.iter().partition(|step| is_ported(step));
-        if let Some(fate) = open_after(self.port(&ported, &mut evidence))? {
+        if let Some(fate) = open_after(self.port(&ported, &mut evidence), &mut evidence)? {
             for step in ported {
                 evidence.add_all(step, &fate);
             }
@@ -122,7 +130,7 @@ impl Maker<'_> {
             let (before, mut next) = (evidence.results(), Some(step.clone()));
             while let Some(step) = next {
                 evidence.retry(&step, &before);
-                if let Some(fate) = open_after(self.step(&step, &mut evidence))? {
+                if let Some(fate) = open_after(self.step(&step, &mut evidence), &mut evidence)? {
                     evidence.add_all(&step, &fate);
                 }
                 let registry =
@@ -140,11 +148,13 @@ impl Maker<'_> {
     }
 
     fn step(&self, step: &Step, evidence: &mut Evidence<'_>) -> Result<(), Failure> {
-        let alone =
-            Job { local: self.local, ..Job::of(evidence.target, step, self.supply).map_err(Failure::usage)? };
+        let alone = Job {
+            local: self.local,
+            ..Job::of(evidence.target, step, self.supply).map_err(Failure::not_live_patchable)?
+        };
         let Job { target, from, to, ecosystem, .. } = alone;
         if let Some(why) = ecosystem.obstacle(&alone) {
-            return Err(Failure::usage(why));
+            return Err(Failure::not_live_patchable(why));
         }
         self.voice.step(&format!("{}: {} {} to {to}", target.path, from.name, from.version));
         let outcome = self.build(&Job { taken: &evidence.taken, ..alone }, evidence.is_ported)?;
@@ -157,11 +167,11 @@ impl Maker<'_> {
         };
         // Only a JVM can tell whether it has results of the old code.
         if let Some(why) = built.chosen().old_state().filter(|_| built.split.is_none() && !target.is_jar()) {
-            return Err(Failure::usage(why));
+            return Err(Failure::not_live_patchable(why));
         }
         let held = obstacles(built.chosen().delta.as_deref().unwrap_or_default(), &self.witnesses(target));
         if let Some(held) = held.iter().find(|held| held.refuses) {
-            return Err(Failure::usage(format!("`{}` {}", held.function, held.why)));
+            return Err(Failure::not_live_patchable(format!("`{}` {}", held.function, held.why)));
         }
         evidence.leaves_old_state = !held.is_empty();
         let replaced: BTreeSet<_> = built.chosen().replaced().cloned().collect();
@@ -191,7 +201,7 @@ impl Maker<'_> {
         if let Some(lost) =
             job.taken.iter().find(|step| is_package || is_ported || step.from.ecosystem != job.from.ecosystem)
         {
-            return Err(Failure::usage(format!(
+            return Err(Failure::not_live_patchable(format!(
                 "the patch for {} takes that file from a release of {}, and can't also update {}",
                 job.target.name(),
                 lost.from.name,

@@ -5,6 +5,7 @@ use suture_fleet_api::proposal::plain;
 use suture_host::Failure;
 use suture_host::pipeline::{Outcome, Ported};
 use suture_proposal::update::{Fate, Step};
+use suture_proposal::upstream::sentences;
 use suture_text::page::{clean, counted};
 
 use super::evidence::Evidence;
@@ -44,7 +45,12 @@ impl Maker<'_> {
             evidence.taken.extend(steps.iter().copied().cloned());
             evidence.is_ported = true;
         }
-        for ((step, id), Ported { fate, draft }) in tried.into_iter().zip(results) {
+        for ((step, id), Ported { fate, draft, tests, may_be_transient }) in tried.into_iter().zip(results) {
+            evidence.is_conclusive &= !may_be_transient;
+            for sentence in sentences(id, &tests).iter().filter(|_| !tests.is_empty()) {
+                self.voice.note(&clean(sentence));
+            }
+            evidence.tests.extend((fate == Fate::Live).then(|| (id.clone(), tests)));
             match (&fate, draft, step.recipe(id)) {
                 (Fate::Open(why), Some(take), None) => {
                     drafts += usize::from(self.draft(step, id, take, why).is_ok());

@@ -8,6 +8,7 @@ use suture_bundle::update::Packaging;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::software::Service;
 use suture_host::audit::act::INTERRUPTED;
+use suture_host::failure::Kind;
 use suture_host::{Failure, files};
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::rehearsal;
@@ -31,14 +32,33 @@ struct Trial {
     warning: Option<String>,
 }
 
-/// The predicate of a rehearsal that has passed.
+/// The predicate of a rehearsal that has passed. The bundle has the deltas of all `parts`, which are `whole` together.
 pub(crate) fn run(
-    bundle: &[u8],
-    (update, made): (&Update, &Made),
+    (bundle, whole): (&[u8], &Made),
+    parts: &[(&Update, &Made)],
     services: &[&Service],
     supply: &Supply,
     voice: &dyn Voice,
 ) -> Result<Value, Failure> {
+    let (mut trials, mut warned) = (Vec::new(), Vec::new());
+    for part in parts {
+        let (more, untried) = of_part((bundle, whole), *part, services, supply, voice)?;
+        warned.extend(untried.into_iter().chain(more.iter().filter_map(|trial| trial.warning.clone())));
+        trials.extend(more);
+    }
+    let settings: Vec<_> = trials.iter().map(|trial| (SETTINGS.to_owned(), trial.settings)).collect();
+    let summary = trials.into_iter().map(|trial| trial.summary).reduce(Summary::and).unwrap_or_default();
+    Ok(summary.predicate(&settings, warned).into())
+}
+
+/// The trials for one update, and a warning for each delta that none has loaded.
+fn of_part(
+    (bundle, whole): (&[u8], &Made),
+    (update, made): (&Update, &Made),
+    services: &[&Service],
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> Result<(Vec<Trial>, Vec<String>), Failure> {
     let (work, mut trials, mut problem) = (scratch()?, Vec::<Trial>::new(), None);
     write(&work.path().join(BUNDLE), 0o644, bundle)?;
     let is_untried = |trials: &[Trial], delta: &Delta| {
@@ -47,10 +67,10 @@ pub(crate) fn run(
     for service in services {
         let runs = |delta: &&Delta| service.files.iter().any(|file| file.build == delta.facts.old_build_id);
         if made.deltas.iter().filter(runs).any(|delta| is_untried(&trials, delta)) {
-            voice.step(&format!("rehearsing with {}", service.name));
+            voice.step(&format!("rehearsing {} with {}", update.subject, service.name));
             // Another service with the same library may start where this one doesn't.
             let trial =
-                offered(work.path(), (update, made), supply, voice).transpose().unwrap_or_else(|| {
+                offered(work.path(), (update, whole), supply, voice).transpose().unwrap_or_else(|| {
                     let (file, derived) =
                         (work.path().join(SETTINGS), derived(work.path(), update, service, supply)?);
                     write(&file, 0o644, derived.settings)?;
@@ -87,12 +107,9 @@ pub(crate) fn run(
         );
         return Err(failure.why(&why).help(help));
     }
-    let settings: Vec<_> = trials.iter().map(|trial| (SETTINGS.to_owned(), trial.settings)).collect();
     let untried = made.deltas.iter().filter(|delta| is_untried(&trials, delta));
-    let untried = untried.map(|delta| format!("no copy has loaded {}", delta.facts.program));
-    let warned = untried.chain(trials.iter().filter_map(|trial| trial.warning.clone())).collect();
-    let summary = trials.into_iter().map(|trial| trial.summary).reduce(Summary::and).unwrap_or_default();
-    Ok(summary.predicate(&settings, warned).into())
+    let untried = untried.map(|delta| format!("no copy has loaded {}", delta.facts.program)).collect();
+    Ok((trials, untried))
 }
 
 /// Rehearses only if the user has written a rehearsal file. One that doesn't work says nothing about the patch.
@@ -114,6 +131,9 @@ pub(crate) fn as_offered(
     Ok(trial.map(|trial| trial.summary))
 }
 
+/// The code of the failure for a daemon that the user's own settings may start, although the derived ones don't.
+pub(crate) const NOT_DERIVABLE: &str = "no-rehearsal";
+
 /// Rehearses a full update with the user's file for the daemon, or else with a derived one. Returns its predicate too.
 pub(crate) fn restart(
     bundle: &[u8],
@@ -126,6 +146,11 @@ pub(crate) fn restart(
     let (own, derived) = (supply.place(&format!("{daemon}.rehearsal.toml")), work.path().join(SETTINGS));
     write(&work.path().join(BUNDLE), 0o644, bundle)?;
     voice.step(&format!("rehearsing the restart of {daemon}"));
+    suture_builder::require_sandbox().map_err(|error| {
+        Failure::unexpected("it can't be rehearsed")
+            .why(&format!("it can't be rehearsed: {error}"))
+            .help(error.help())
+    })?;
     let attempt = || {
         if own.exists() {
             return once(work.path(), &own, &[], supply, voice);
@@ -136,7 +161,14 @@ pub(crate) fn restart(
     };
     let Trial { settings, summary, warning } = attempt().map_err(|failure| {
         let why = format!("it can't be rehearsed: {}", failure.why.as_ref().unwrap_or(&failure.what));
-        failure.why(&why).help(format!("write {}; `suture rehearse --help` has its keys", own.display()))
+        if failure.kind == Kind::Unexpected {
+            return failure.why(&why);
+        }
+        let (verb, code) = if own.exists() { ("correct", failure.code) } else { ("write", NOT_DERIVABLE) };
+        failure
+            .with_code(code)
+            .why(&why)
+            .help(format!("{verb} {}; `suture rehearse --help` has its keys", own.display()))
     })?;
     let predicate = summary.predicate(
         &[(SETTINGS.to_owned(), settings)],

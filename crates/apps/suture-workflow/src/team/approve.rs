@@ -7,9 +7,10 @@ use serde_json::{Value, json};
 use suture_authorization::{Authorization, Patch, Use, authorize};
 use suture_fleet_api::act::{Command, Steering};
 use suture_fleet_api::proposal::{ProposalSummary, ReviewPage};
+use suture_fleet_api::software::{Ecosystem, LoadedFile};
 use suture_fleet_api::view::{FleetView, RolloutState};
-use suture_host::Failure;
 use suture_host::trust::permission;
+use suture_host::{Failure, renewal};
 use suture_proposal::bundle::{Made, Opened};
 use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::update::{Target, Update};
@@ -43,20 +44,31 @@ impl Member<'_> {
         Ok(self.server.ask(OperatorClient::fleet)?.proposals.into_iter().filter(|own| own.is_open).collect())
     }
 
-    /// Fetches the proposal with this name, or the only waiting one with this subject or vulnerability.
+    /// Fetches the proposal with this name, or the only waiting one with this subject, jar or vulnerability.
     pub fn review(&self, word: &str) -> Result<Review<'_>, Failure> {
         let fleet = self.server.ask(OperatorClient::fleet)?;
         let waiting = fleet.proposals.iter().filter(|own| own.is_open).map(|own| &own.proposal);
-        let meant = waiting.filter(|own| {
-            own.vulnerabilities.iter().chain([&own.subject]).any(|own| own.eq_ignore_ascii_case(word))
+        // One proposal may have several jars, and is then named after their daemon.
+        let software = self.server.ask(OperatorClient::software)?;
+        let files = software.services.iter().flat_map(|view| {
+            let is_meant = |file: &&LoadedFile| {
+                view.service.is_called(word) || file.components.iter().any(|part| part.is_called(word))
+            };
+            view.service.files.iter().filter(is_meant).collect::<Vec<_>>()
+        });
+        let jars: BTreeSet<_> = files
+            .filter(|file| file.components.iter().all(|part| part.ecosystem == Ecosystem::Maven))
+            .map(|file| file.build.clone())
+            .collect();
+        let is_name = fleet.proposals.iter().any(|known| known.proposal.name == word);
+        let meant = waiting.filter(|_| !is_name).filter(|own| {
+            own.follows.is_none() && !own.builds.is_disjoint(&jars)
+                || own.vulnerabilities.iter().chain([&own.subject]).any(|own| own.eq_ignore_ascii_case(word))
                 || own.follows.is_some() && restart::is_of(&own.subject, word)
         });
         let (restarts, live): (Vec<_>, Vec<_>) = meant.partition(|own| own.follows.is_some());
-        let meant = if restarts.is_empty() || live.iter().any(|own| own.bundle().is_some()) {
-            live
-        } else {
-            restarts
-        };
+        let (ready, failed): (Vec<_>, Vec<_>) = live.into_iter().partition(|own| own.bundle().is_some());
+        let meant = [ready, restarts, failed].into_iter().find(|all| !all.is_empty()).unwrap_or_default();
         let name = match meant.iter().map(|own| own.name.clone()).collect::<Vec<_>>().as_slice() {
             [] => word.to_owned(),
             [name] => name.clone(),
@@ -117,6 +129,11 @@ impl Review<'_> {
     /// Whether the reviewer must say why members with and without the patch agree. Nothing has computed that.
     pub fn needs_reason(&self) -> Result<bool, Failure> {
         Ok(self.judged("")?.facts.is_laxer())
+    }
+
+    /// Whether a reviewer has refused it.
+    pub(super) fn is_refused(&self) -> bool {
+        self.judged("").map_or(true, |judged| !judged.refusals.is_empty())
     }
 
     /// Refuses the author before they read and build.
@@ -271,7 +288,12 @@ impl Review<'_> {
             }
             again.made
         } else {
-            maker.make(&update)?
+            let mut made = maker.make(&update)?;
+            if let Some(replaced) = self.opened.facts.iter().find_map(|facts| renewal::replaced(&facts.notes))
+            {
+                renewal::renew(&mut made, replaced)?;
+            }
+            made
         };
         require_stageable(&made)?;
         self.opened.difference(&made).map_or(Ok(made), |why| Err(differs(&why)))

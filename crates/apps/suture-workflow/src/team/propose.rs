@@ -7,29 +7,28 @@ use serde::Serialize;
 use serde_json::json;
 use suture_fleet_api::act::Command;
 use suture_fleet_api::exposure::ExposureView;
-use suture_fleet_api::proposal::{Proposal, Readiness};
+use suture_fleet_api::proposal::{Proposal, ProposalSummary, Readiness};
 use suture_fleet_api::scan::{Scan, ScanVerdict};
-use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile, Service, SoftwareView};
+use suture_fleet_api::software::{Ecosystem, Gap, LoadedFile, Service, SoftwareView};
 use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
 use suture_host::Failure;
-use suture_host::audit::act::INTERRUPTED;
 use suture_patch::Class;
+use suture_proposal::Authorship;
 use suture_proposal::advisories::Advisories;
-use suture_proposal::bundle::Made;
+use suture_proposal::bundle::{Made, Opened};
 use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::update::{Fate, Fates, Update, ported};
-use suture_proposal::{Authorship, marks};
 use suture_text::page::listed;
 use suture_transport::OperatorClient;
 use suture_trust::{Digest, Kind, Role};
 
 use super::member::Member;
 use crate::machine::wait;
-use crate::patches::make::Maker;
-use crate::patches::{Supply, reason, rehearse};
+use crate::patches::Supply;
+use crate::patches::refusals::Refusals;
 use crate::prerequisites::MissingTools;
 use crate::scan::report::Unchecked;
-use crate::scan::{Data, Scanned, Scanner, introduced};
+use crate::scan::{Data, Scanned, Scanner};
 
 /// How long a node that has just joined may take to list its software.
 const LISTING: Duration = Duration::from_secs(15);
@@ -97,10 +96,10 @@ pub struct Proposed {
     pub missing_tools: MissingTools,
     /// What the server has been told last.
     #[serde(skip)]
-    told: Option<Proposal>,
-    /// The versions that its patch brings in, if it was built just now.
+    pub(super) told: Option<Proposal>,
+    /// The proposal that has a patch for it already. That one stays unless the new build is better.
     #[serde(skip)]
-    raised: Vec<Component>,
+    pub(super) earlier: Option<Proposal>,
 }
 
 /// The proposal of an update before its builds.
@@ -120,11 +119,47 @@ fn draft(name: String, update: &Update) -> Proposal {
     proposal
 }
 
+pub(super) fn rollout(fleet: &FleetView, name: &str) -> Option<RolloutState> {
+    fleet.rollouts.iter().find(|rollout| rollout.name == name).map(|rollout| rollout.state)
+}
+
+/// The proposals of live patches that wait for a reviewer, or whose patch is or will be on nodes. The newest is first.
+pub(super) fn standing(fleet: &FleetView) -> impl Iterator<Item = &Proposal> {
+    use RolloutState::{Aborted, RolledBack, RollingBack};
+    let stands = |known: &&ProposalSummary| match rollout(fleet, &known.proposal.name) {
+        None => known.is_open,
+        Some(state) => !matches!(state, RollingBack | RolledBack | Aborted),
+    };
+    let all = fleet.proposals.iter().filter(stands).map(|known| &known.proposal);
+    all.filter(|proposal| proposal.bundle().is_some() && proposal.follows.is_none())
+}
+
+/// Whether a name is that of an update, perhaps with a number.
+fn is_named_after(name: &str, update: &Update) -> bool {
+    name.strip_prefix(&update.name()).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'))
+}
+
+/// Lists the jars that have one proposal as one update.
+fn merged(mut all: Vec<Proposed>) -> Vec<Proposed> {
+    let mut result = Vec::new();
+    while !all.is_empty() {
+        let mut first = all.remove(0);
+        let is_same = |other: &mut Proposed| !first.is_due() && other.proposal.name == first.proposal.name;
+        let others: Vec<_> = all.extract_if(.., is_same).collect();
+        if !others.is_empty() {
+            let parts: Vec<_> = [&first].into_iter().chain(&others).map(|part| &part.update).collect();
+            first.update = Update::combined(&first.proposal.subject, &parts);
+        }
+        result.push(first);
+    }
+    result
+}
+
 impl Proposed {
     pub(super) fn new(proposal: Proposal, update: Update, fleet: &FleetView) -> Self {
-        let rollout = fleet.rollouts.iter().find(|own| own.name == proposal.name).map(|own| own.state);
-        let (fates, missing_tools, told, raised) = Default::default();
-        Self { proposal, rollout, update, fates, missing_tools, told, raised }
+        let rollout = rollout(fleet, &proposal.name);
+        let (fates, missing_tools, told, earlier) = Default::default();
+        Self { proposal, rollout, update, fates, missing_tools, told, earlier }
     }
 
     /// Whether it has yet to be built.
@@ -147,7 +182,7 @@ impl Proposed {
     }
 
     /// Puts the results of the builds into the proposal. They hold only for the builds that were tried.
-    fn record_fates(&mut self) {
+    pub(super) fn record_fates(&mut self) {
         let Proposal { name, progress, is_answered, .. } = self.proposal.clone();
         let mut proposal = Proposal { progress, is_answered, ..draft(name, &self.update) };
         let ids = std::mem::take(&mut proposal.vulnerabilities).into_iter();
@@ -159,35 +194,54 @@ impl Proposed {
         self.proposal = proposal;
     }
 
-    /// A build or a vulnerability that an earlier patch of the update doesn't have takes a proposal with the next name.
-    fn of(update: Update, fleet: &FleetView, terms: &Terms) -> Self {
-        let (base, builds) = (update.name(), update.builds());
-        let rollout = |name: &str| fleet.rollouts.iter().find(|own| own.name == name).map(|own| own.state);
-        let is_own = |name: &str| {
-            name.strip_prefix(&base).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'))
-        };
-        let mut own = fleet.proposals.iter().map(|known| &known.proposal).filter(|own| is_own(&own.name));
+    /// A new proposal, with the first name that no patch has.
+    pub(super) fn draft(update: Update, fleet: &FleetView) -> Self {
         let is_taken = |name: &String| {
-            rollout(name).is_some() || own.clone().any(|own| own.name == *name && own.bundle().is_some())
+            let has_patch =
+                |known: &ProposalSummary| known.proposal.name == *name && known.proposal.bundle().is_some();
+            rollout(fleet, name).is_some() || fleet.proposals.iter().any(has_patch)
         };
-        let name = [base.clone()]
-            .into_iter()
-            .chain((2..u16::MAX).map(|number| format!("{base}_{number}")))
-            .find(|name| !is_taken(name));
-        let new = draft(name.unwrap_or_default(), &update);
+        let base = update.name();
+        let numbered = (2..u16::MAX).map(|number| format!("{base}_{number}"));
+        let name = [base.clone()].into_iter().chain(numbered).find(|name| !is_taken(name));
+        Self::new(draft(name.unwrap_or_default(), &update), update, fleet)
+    }
+
+    /// A build or a vulnerability that an earlier patch of the update doesn't have takes a new proposal.
+    fn of(update: Update, fleet: &FleetView, terms: &Terms) -> Self {
+        let mut proposed = Self::draft(update, fleet);
+        let (new, update) = (&proposed.proposal, &proposed.update);
         let covers = |known: &&Proposal| {
             let has_all = |build: &String| {
                 new.vulnerabilities.iter().all(|id| known.covers(build, id) || new.skips(build, id))
             };
-            known.builds.is_superset(&builds) && builds.iter().all(has_all)
+            let may_have_jar = update.is_of_maven() && known.follows.is_none() && known.bundle().is_some();
+            (may_have_jar || is_named_after(&known.name, update))
+                && known.builds.is_superset(&new.builds)
+                && new.builds.iter().all(has_all)
         };
-        let told = own.find(covers).filter(|_| !terms.again).cloned();
-        let proposal = told.clone().unwrap_or(new);
-        let mut proposed = Self { told, ..Self::new(proposal, update, fleet) };
+        if let Some(known) = fleet.proposals.iter().map(|known| &known.proposal).find(covers) {
+            let stands = standing(fleet).any(|other| other.name == known.name);
+            if terms.again {
+                let has_started =
+                    rollout(fleet, &known.name).is_some_and(|state| state != RolloutState::Planned);
+                proposed.earlier = (stands && has_started).then(|| known.clone());
+            } else if stands && Refusals::of(update, &terms.supply, &[]).is_outdated() {
+                proposed.earlier = Some(known.clone());
+            } else {
+                proposed.keep(known.clone(), fleet);
+            }
+        }
         if proposed.is_due() {
             proposed.missing_tools = MissingTools::to_propose(&proposed.update, &terms.supply);
         }
         proposed
+    }
+
+    /// Takes a proposal that the server has.
+    pub(super) fn keep(&mut self, known: Proposal, fleet: &FleetView) {
+        (self.rollout, self.told) = (rollout(fleet, &known.name), Some(known.clone()));
+        self.proposal = known;
     }
 }
 
@@ -260,7 +314,8 @@ impl Member<'_> {
                 .with_code("not-found")
                 .help(help));
         }
-        let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms)).collect();
+        let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms));
+        let updates = merged(updates.collect());
         let named = named.into_iter().map(suture_proposal::restart::daemon).collect();
         Ok(Needs {
             updates,
@@ -278,79 +333,69 @@ impl Member<'_> {
 
     /// Sends the scan first, so that the server knows all vulnerabilities during the builds.
     pub fn propose(&self, needs: &mut Needs, terms: &Terms) -> Result<(), Failure> {
-        self.server.ask(|client, login| client.upload_scan(login, &needs.scan))?;
+        let mut scanned = BTreeSet::new();
+        self.send_scan(needs, Vec::new(), &mut scanned, &terms.supply)?;
         for proposed in &mut needs.updates {
             if proposed.is_due() && !proposed.is_patchable(&needs.software) {
                 let why = "no node's settings cover the daemon; run `suture join` on its nodes again";
                 proposed.proposal.progress = Readiness::Failed(why.to_owned());
+                self.tell(proposed)?;
             }
-            self.tell(proposed)?;
         }
-        for own in needs
-            .updates
-            .iter_mut()
-            .filter(|proposed| proposed.is_due() && proposed.is_patchable(&needs.software))
-        {
-            self.open_case(&own.update);
-            own.proposal.progress = match self.prepare(own, &needs.software, terms) {
-                Err(failure) if failure.code != INTERRUPTED => Readiness::Failed(reason(&failure)),
-                progress => progress?,
-            };
-            // The proposal of a quicker author stays as it is.
-            if own.told.as_ref().is_none_or(|told| told.bundle().is_none()) {
-                own.record_fates();
-            }
-            self.tell(own)?;
-        }
+        self.propose_due(needs, terms)?;
         let restarted = self.propose_restarts(needs, terms)?;
-        self.scan_patched(needs, restarted, &terms.supply)?;
+        self.send_scan(needs, restarted, &mut scanned, &terms.supply)?;
         needs.exposure = Some(self.server.ask(|client, login| client.exposure(login, None))?);
         Ok(())
     }
 
-    /// Adds the files as nodes will report them with the new patches, so that a rollout leaves nothing unchecked.
-    fn scan_patched(
+    /// The bundle of a proposal.
+    pub(super) fn opened(&self, name: &str) -> Result<Opened, Failure> {
+        let [bundle, _] = self.server.ask(|client, login| client.proposed(login, name))?;
+        Opened::read(&bundle)
+            .map_err(|why| Failure::refused(format!("the bundle of {name} can't be used")).why(&why))
+    }
+
+    /// Sends the scan, with the files as nodes will report them after each rollout, so that none leaves anything unchecked.
+    /// `scanned` has the bundles whose files the scan has already.
+    fn send_scan(
         &self,
         needs: &mut Needs,
         restarted: Vec<LoadedFile>,
+        scanned: &mut BTreeSet<String>,
         supply: &Supply,
     ) -> Result<(), Failure> {
-        let patched = |file: &LoadedFile| {
-            let proposals =
-                needs.updates.iter().filter(|proposed| proposed.proposal.builds.contains(&file.build));
-            let raised: BTreeSet<_> = proposals
-                .clone()
-                .flat_map(|proposed| &proposed.raised)
-                .filter(|raised| raised.ecosystem != Ecosystem::Debian && !file.components.contains(raised))
-                .collect();
-            let ported = ported(&file.build, proposals.map(|proposed| (&proposed.update, &proposed.fates)));
-            (!raised.is_empty() || !ported.is_empty()).then(|| LoadedFile {
-                raised: raised.into_iter().cloned().collect(),
-                ported,
-                ..file.clone()
-            })
-        };
-        let services: Vec<_> = needs
-            .software
-            .services
-            .iter()
-            .map(|view| Service {
-                files: view.service.files.iter().filter_map(patched).collect(),
-                release: view.service.release.clone(),
-                ..Service::default()
-            })
-            .chain([Service { files: restarted, ..Service::default() }])
-            .filter(|service| !service.files.is_empty())
-            .collect();
-        if services.is_empty() {
-            return Ok(());
+        let fleet = self.server.ask(OperatorClient::fleet)?;
+        let mut services = vec![Service { files: restarted, ..Service::default() }];
+        let running = || needs.software.services.iter().map(|view| &view.service);
+        for proposal in standing(&fleet) {
+            let is_complete = rollout(&fleet, &proposal.name) == Some(RolloutState::Completed);
+            let will_change = |file: &LoadedFile| {
+                proposal.builds.contains(&file.build)
+                    && file.components.iter().any(|component| component.ecosystem != Ecosystem::Debian)
+                    && (!is_complete || file.raised.is_empty() && file.ported.is_empty())
+            };
+            let is_needed = running().flat_map(|service| &service.files).any(will_change);
+            if is_needed && scanned.insert(proposal.bundle().unwrap_or_default().to_owned()) {
+                match self.opened(&proposal.name) {
+                    Ok(opened) => services.extend(running().map(|service| Service {
+                        files: service.files.iter().filter_map(|file| patched(file, &opened)).collect(),
+                        release: service.release.clone(),
+                        ..Service::default()
+                    })),
+                    Err(failure) => self.voice.note(&failure.in_one_line()),
+                }
+            }
         }
-        let more = Scanner::default()
-            .scan(&services.iter().collect::<Vec<_>>(), supply, Data::Cached, self.voice)
-            .scan;
-        needs.scan.files.extend(more.files);
-        needs.scan.vulnerabilities.extend(more.vulnerabilities);
-        needs.scan.gaps.extend(more.gaps);
+        services.push(Service { files: self.awaited_files(&fleet, scanned), ..Service::default() });
+        services.retain(|service| !service.files.is_empty());
+        if !services.is_empty() {
+            let services: Vec<_> = services.iter().collect();
+            let more = Scanner::default().scan(&services, supply, Data::Cached, self.voice).scan;
+            needs.scan.files.extend(more.files);
+            needs.scan.vulnerabilities.extend(more.vulnerabilities);
+            needs.scan.gaps.extend(more.gaps);
+        }
         self.server.ask(|client, login| client.upload_scan(login, &needs.scan)).map(drop)
     }
 
@@ -364,55 +409,6 @@ impl Member<'_> {
             own.told = Some(own.proposal.clone());
         }
         Ok(())
-    }
-
-    fn prepare(
-        &self,
-        own: &mut Proposed,
-        software: &SoftwareView,
-        terms: &Terms,
-    ) -> Result<Readiness, Failure> {
-        if let Some(why) = own.missing_tools.obstacle() {
-            return Ok(Readiness::Failed(why));
-        }
-        let (update, supply, voice) = (&own.update, &terms.supply, self.voice);
-        let in_group =
-            Nodes::of(update, software, &self.server.ask(OperatorClient::fleet)?.sources).in_group();
-        let made = Maker { supply, marks: marks::of(update, in_group), local: &[], is_reviewed: true, voice }
-            .make(update)?;
-        own.fates.clone_from(&made.fates);
-        own.raised.clone_from(&made.raised);
-        own.update.introduces = introduced(update, &made.raised, supply, voice);
-        let update = &own.update;
-        if made.deltas.is_empty() {
-            let why = made
-                .fates
-                .into_values()
-                .find_map(|fate| if let Fate::Open(why) = fate { Some(why) } else { None });
-            return Ok(why.map_or(Readiness::NotNeeded, Readiness::Failed));
-        }
-        if let Some(strictest) = made.deltas.iter().max_by_key(|own| suture_authorization::class(&own.facts))
-        {
-            self.classify_case(update, &strictest.bytes);
-        }
-        require_stageable(&made)?;
-        let bundle = self.bundle((update, &made), in_group, software, terms)?;
-        let services: Vec<_> = software.services.iter().map(|own| &own.service).collect();
-        let rehearsal = rehearse::run(&bundle, (update, &made), &services, supply, voice)?;
-        // A quicker author's patch stays, unless this one has something that the reviewer must see.
-        let mut waiting = self.proposals()?.into_iter().map(|known| known.proposal);
-        let is_same = |known: &Proposal| {
-            known.name == own.proposal.name && known.builds.is_superset(&own.proposal.builds)
-        };
-        if let Some(quicker) =
-            waiting.find(is_same).filter(|known| known.bundle().is_some() && !terms.has_answers())
-        {
-            own.told = Some(quicker.clone());
-            own.proposal = quicker;
-            return Ok(own.proposal.progress.clone());
-        }
-        own.proposal.is_answered = terms.has_answers();
-        self.publish(&own.proposal.name, &bundle, rehearsal)
     }
 
     pub(super) fn bundle(
@@ -455,6 +451,17 @@ impl Member<'_> {
         self.server.ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))?;
         Ok(Readiness::Ready(digest))
     }
+}
+
+/// A file as a node reports it with this patch, if the patch changes that report.
+fn patched(file: &LoadedFile, Opened { record, facts, .. }: &Opened) -> Option<LoadedFile> {
+    facts.iter().find(|facts| facts.old_build_id == file.build)?;
+    let raised = record.raised_in(&file.build).iter();
+    let raised =
+        raised.filter(|raised| raised.ecosystem != Ecosystem::Debian && !file.components.contains(raised));
+    let raised = Vec::from_iter(raised.cloned().collect::<BTreeSet<_>>());
+    let ported = ported(&file.build, [(&record.update, &record.fates)].into_iter());
+    (!raised.is_empty() || !ported.is_empty()).then(|| LoadedFile { raised, ported, ..file.clone() })
 }
 
 /// Refuses a change of code that is marked as deciding what a group agrees on. No assumption covers that.

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use suture_builder::Contents;
+use suture_bundle::update::Packaging;
 use suture_fleet_api::proposal::{Proposal, Readiness};
 use suture_fleet_api::scan::ScanVerdict;
 use suture_fleet_api::software::{LoadedFile, Service, SoftwareView};
-use suture_fleet_api::view::FleetView;
+use suture_fleet_api::view::{FleetView, RolloutState};
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
+use suture_host::comparison::build_id;
 use suture_proposal::marks;
 use suture_proposal::plan::Nodes;
 use suture_proposal::restart::{Constraints, ECOSYSTEMS, Planner, daemon};
@@ -15,7 +18,7 @@ use suture_proposal::update::{Fate, Update};
 use suture_transport::OperatorClient;
 
 use super::member::Member;
-use super::propose::{IDS_MAX, Needs, Proposed, Terms};
+use super::propose::{IDS_MAX, Needs, Proposed, Terms, rollout};
 use crate::patches::make::Maker;
 use crate::patches::{reason, rehearse};
 use crate::updates::Remade;
@@ -96,6 +99,28 @@ impl Member<'_> {
         Ok(files)
     }
 
+    /// The new files in the full updates that have yet to finish, apart from the bundles in `scanned`.
+    pub(super) fn awaited_files(&self, fleet: &FleetView, scanned: &mut BTreeSet<String>) -> Vec<LoadedFile> {
+        use RolloutState::{Aborted, Completed, RolledBack};
+        let mut files = Vec::new();
+        for known in fleet.proposals.iter().filter(|known| known.proposal.follows.is_some()) {
+            let (name, bundle) = (&known.proposal.name, known.proposal.bundle());
+            let waits = rollout(fleet, name)
+                .map_or(known.is_open, |state| !matches!(state, Completed | RolledBack | Aborted));
+            if waits && bundle.is_some_and(|bundle| scanned.insert(bundle.to_owned())) {
+                match self
+                    .server
+                    .ask(|client, login| client.proposed(login, name))
+                    .and_then(|[bundle, _]| new_files(name, &bundle))
+                {
+                    Ok(new) => files.extend(new),
+                    Err(failure) => self.voice.note(&failure.in_one_line()),
+                }
+            }
+        }
+        files
+    }
+
     fn prepare_restart(
         &self,
         own: &mut Proposed,
@@ -130,6 +155,26 @@ impl Member<'_> {
         (own.update, own.fates) = (update, made.fates);
         self.tell(own).map(|()| files)
     }
+}
+
+/// The programs and jars that a full update installs.
+fn new_files(name: &str, bundle: &[u8]) -> Result<Vec<LoadedFile>, Failure> {
+    let bundled = suture_host::bundles::open(name.as_ref(), bundle)?.1.update;
+    let mut files = Vec::new();
+    for bundled in bundled.iter().filter(|bundled| !matches!(bundled.update.packaging, Packaging::Deb)) {
+        for (file, [_, new]) in bundled.update.files.iter().zip(&bundled.contents) {
+            let path = file.name.as_str().replace(&file.old.version, &file.new.version);
+            let (components, _, linked) = Contents::of_file(new, &path).into_parts();
+            files.push(LoadedFile {
+                path,
+                build: build_id(new),
+                components,
+                linked,
+                ..LoadedFile::default()
+            });
+        }
+    }
+    Ok(files)
 }
 
 /// The proposal that the server has for an update, or else a new one with a free name.

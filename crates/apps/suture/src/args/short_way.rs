@@ -30,6 +30,10 @@ pub(crate) struct FixArgs {
     #[arg(short, long)]
     pub(crate) yes: bool,
 
+    /// Also build the fixes that an earlier build has refused
+    #[arg(long, conflicts_with = "undo")]
+    pub(crate) again: bool,
+
     /// Revert the patches that `suture fix` applied
     #[arg(long)]
     pub(crate) undo: bool,

@@ -37,6 +37,7 @@ scenarios! {
     fix_go_module
     fix_go_one_by_one
     fix_go_recipes
+    fix_go_tests
     fix_jar_one_by_one
     fix_jar_dependency
     fix_outside_the_jar
@@ -55,6 +56,7 @@ scenarios! {
     scan_imports
     team_builder
     team_exposure
+    team_jars
     team_proposal
     team_recipe
     team_restart

@@ -8,6 +8,7 @@ use suture_proposal::Authorship;
 use suture_proposal::bundle::{Delta, Made, Opened, Record};
 use suture_proposal::invitation::{Invitation, bare_groups};
 use suture_proposal::update::{Fate, Update, ported};
+use suture_proposal::upstream::sentences;
 use suture_trust::{Digest, Envelope, TrustRoot};
 
 fn stored(name: &str) -> Vec<u8> {
@@ -38,7 +39,7 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
                 fates: fates.clone(),
             }],
             fates,
-            raised: Vec::new(),
+            ..Made::default()
         }
     };
     let own = made("fix.delta", "+check", Fate::Live);
@@ -144,6 +145,20 @@ fn a_stored_bundle_of_a_crate_names_aliases_raised_versions_and_what_it_introduc
     assert!(update.holes["CVE-2099-0001"].aliases.contains("RUSTSEC-2099-0001"));
     assert!(update.introduces.contains_key("CVE-2099-0002"));
     assert_eq!((raised.len(), &*raised[0].name, &*raised[0].version), (1, "answer", "1.0.1"));
+}
+
+#[test]
+fn a_stored_record_of_several_jars_has_their_tests_and_the_versions_of_each() {
+    let record: Record = serde_json::from_slice(&stored("team/jars-proposal.json")).unwrap();
+    assert_eq!((record.raised.len(), &*record.raised_in("0a1b")[0].name), (2, "org.example:answer"));
+    assert!(record.raised_in("4e5f").is_empty());
+    assert_eq!(
+        sentences("CVE-2099-0001", &record.tests["CVE-2099-0001"]),
+        [
+            "CVE-2099-0001: upstream's AnswerTest.first failed before the port and passed after it",
+            "CVE-2099-0001: upstream's AnswerTest.last gave no result after the port, and so no evidence: it was skipped",
+        ]
+    );
 }
 
 #[test]

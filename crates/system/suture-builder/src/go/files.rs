@@ -15,6 +15,11 @@ pub(super) fn go_files(directory: &Path) -> impl Iterator<Item = PathBuf> {
     files.filter(|file| is_go(file) && !is_test(file))
 }
 
+pub(crate) fn test_files(directory: &Path) -> impl Iterator<Item = PathBuf> {
+    let files = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    files.filter(|file| is_test(file))
+}
+
 pub(super) fn has_go_files(directory: &Path) -> bool {
     go_files(directory).next().is_some()
 }

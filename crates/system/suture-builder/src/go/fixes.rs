@@ -5,10 +5,12 @@ mod candidate;
 mod hooks;
 mod merge;
 mod source;
+mod testing;
 mod trees;
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Instant;
 
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::Take;
@@ -24,6 +26,7 @@ use crate::module_fix::ModuleFix;
 use crate::ports::blame::{Complaint, Match, Place, failures};
 use crate::ports::commits::Repositories;
 use crate::ports::search::Search;
+use crate::ports::testing::{Outcomes, Test};
 use crate::ports::{FixState, Ports, Trial};
 use crate::{Builds, Order, Pair};
 
@@ -35,6 +38,7 @@ pub struct GoFixes<'a> {
     /// For each fix, its state if no build is needed to know it.
     settled: Vec<Option<FixState>>,
     drafts: Vec<Option<Take>>,
+    lacks_source: Vec<bool>,
     search: Search,
     order: Order<'a>,
     /// The build without a fix is made for the first trial.
@@ -52,14 +56,15 @@ impl<'a> GoFixes<'a> {
     ) -> Self {
         let (mut trees, mut announced) = (Trees::new(recipe, source), BTreeSet::new());
         let (mut options, mut settled, mut git) = (Vec::new(), Vec::new(), Repositories::default());
-        for (module, fix) in fixes {
+        let mut lacks_source = vec![false; fixes.len()];
+        for ((module, fix), lacks_source) in fixes.iter().zip(&mut lacks_source) {
             if announced.insert((module, &fix.version)) {
                 on_step(&format!("fetching {module} {}", fix.version));
             }
             let found = if fix.is_folded && trees.never_uses(&fix.functions) {
                 Err(FixState::Unused)
             } else {
-                Candidate::all(&mut trees, module, fix, &mut git).map_err(FixState::Refused)
+                Candidate::all(&mut trees, module, fix, &mut git, lacks_source).map_err(FixState::Refused)
             };
             settled.push(found.as_ref().err().cloned());
             options.push(found.unwrap_or_default());
@@ -69,7 +74,17 @@ impl<'a> GoFixes<'a> {
             drafts.filter(|take| !take.files.is_empty()).min_by_key(|take| take.files.len())
         };
         let (drafts, (search, candidates)) = (options.iter().map(draft).collect(), Search::among(&options));
-        Self { trees, merger: Merger::default(), candidates, settled, drafts, search, order, builds: None }
+        Self {
+            trees,
+            merger: Merger::default(),
+            candidates,
+            settled,
+            drafts,
+            lacks_source,
+            search,
+            order,
+            builds: None,
+        }
     }
 }
 
@@ -118,6 +133,31 @@ impl Ports for GoFixes<'_> {
         };
         let containing = |number| (0..all.len()).filter(|other| all[*other].contains(&all[number])).collect();
         self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &containing));
+    }
+
+    fn tests(&self, change: usize) -> Vec<Test> {
+        testing::of(change, &self.candidates[change])
+    }
+
+    fn run_tests(
+        &mut self,
+        tests: &[Test],
+        trial: &BTreeSet<usize>,
+        deadline: Instant,
+    ) -> Result<Outcomes, BuildError> {
+        let fix = self.merger.fix(&mut self.trees, &chosen(&self.candidates, trial))?;
+        match testing::package(&mut self.trees, &self.candidates, tests)?.zip(self.builds.as_mut()) {
+            Some((package, builds)) => builds.test(&fix.diff, package, deadline),
+            None => Ok(Outcomes::new()),
+        }
+    }
+
+    fn reject(&mut self, change: usize, why: String) {
+        self.search.reject(change, why);
+    }
+
+    fn lacks_source(&self, fix: usize) -> bool {
+        self.lacks_source[fix]
     }
 
     fn draft(&self, fix: usize) -> Option<Take> {

@@ -203,7 +203,12 @@ impl<'a> Target<'a> {
         patch::between(&self.place.join(file).to_string_lossy(), &[base.join(file), written])
     }
 
-    fn ported(&self, file: &Path, content: &[u8]) -> Option<String> {
+    /// The directory under which a fix names its files.
+    pub(super) fn place(&self) -> &Path {
+        &self.place
+    }
+
+    pub(super) fn ported(&self, file: &Path, content: &[u8]) -> Option<String> {
         let text = str::from_utf8(content).ok().filter(|_| is_go(file))?;
         let Some(table) = &self.table else { return Some(port::in_language(text, self.raised_language?)) };
         let directory = self.new.join(file.parent()?);

@@ -45,7 +45,7 @@ pub(super) struct Toolchain {
     places: Places,
     cache: PathBuf,
     /// The shell command that downloads the modules.
-    download: String,
+    pub(super) download: String,
 }
 
 impl Toolchain {

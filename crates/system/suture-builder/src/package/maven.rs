@@ -2,6 +2,7 @@
 
 pub(super) mod fixes;
 mod javac;
+mod junit;
 pub(super) mod rebuild;
 pub(super) mod release;
 mod sources;

@@ -11,11 +11,17 @@ use suture_text::page::clean;
 use super::search::Failure;
 use crate::error::{BuildError, GoError, PortError};
 
+/// How compilers say that a download has failed, or that the machine has run out of space or memory.
+const TRANSIENT: [&str; 6] =
+    ["GOPROXY=off", "missing go.sum", "does not exist", "cannot access", "o space left", "signal: killed"];
+
 /// One reason why a trial can't go live.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Complaint {
     place: Place,
     pub(crate) why: String,
+    /// Whether the network, the machine or its tools may be the cause.
+    pub may_be_transient: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +47,11 @@ pub(crate) enum Match {
 impl Complaint {
     /// A complaint about a function or a variable.
     pub fn about(symbol: &str, why: String) -> Self {
-        Self { place: Place::Symbol(symbol.to_owned()), why }
+        Self { place: Place::Symbol(symbol.to_owned()), why, may_be_transient: false }
+    }
+
+    fn of_compiler(place: Place, why: String) -> Self {
+        Self { place, may_be_transient: TRANSIENT.iter().any(|sign| why.contains(sign)), why }
     }
 
     /// The refusals of a comparison.
@@ -67,10 +77,10 @@ impl Complaint {
                 | PortError::NoTwin { file, .. }
                 | PortError::Outside { file },
             ) => {
-                found.push(Self {
-                    place: Place::File { package: String::new(), name: file.clone() },
-                    why: error.to_string(),
-                });
+                let place = Place::File { package: String::new(), name: file.clone() };
+                let mut complaint = Self::of_compiler(place, error.to_string());
+                complaint.may_be_transient |= error.may_be_transient();
+                found.push(complaint);
             }
             BuildError::Go(_) | BuildError::PatchDoesNotApply { .. } => {}
             _ => return Err(error),
@@ -79,7 +89,11 @@ impl Complaint {
             let why = error.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
             let is_required = matches!(error, BuildError::Go(GoError::Requirement { .. }));
             let place = if is_required { Place::Requirements } else { Place::Unknown };
-            found.push(Self { place, why: format!("{why:.600}") });
+            found.push(Self {
+                place,
+                why: format!("{why:.600}"),
+                may_be_transient: error.may_be_transient(),
+            });
         }
         Ok(found)
     }
@@ -92,7 +106,7 @@ impl Complaint {
             if let Some((path, message)) = line.split_once(".go:").filter(|_| !line.starts_with('\t')) {
                 let name = format!("{}.go", path.rsplit('/').next().unwrap_or_default());
                 let why = clean(&format!("the ported fix doesn't compile: {name:.100}:{message:.300}"));
-                found.push(Self { place: Place::File { package: package.to_owned(), name }, why });
+                found.push(Self::of_compiler(Place::File { package: package.to_owned(), name }, why));
             }
         }
         found
@@ -116,7 +130,7 @@ pub(crate) fn failures(
     }
     attributed.sort_by_key(|(best, suspects, _)| (Reverse(*best), suspects.len()));
     let (mut blamed, mut failures) = (BTreeSet::new(), Vec::new());
-    for (_, suspects, Complaint { place, why }) in attributed {
+    for (_, suspects, Complaint { place, why, .. }) in attributed {
         // A larger change may compile, but it can't take back a refused edit.
         let larger = |suspect| {
             (suspect, if matches!(place, Place::Symbol(_)) { containing(suspect) } else { BTreeSet::new() })
@@ -138,6 +152,7 @@ mod tests {
         let log = "WORK=/a\n# net\n/go/net/ip.go:1:2: old\nWORK=/b\n# net/url\n/go/net/url/url.go:3:4: undefined: x\n\t/go/b.go:1:1: see\n";
         let place = Place::File { package: "net/url".to_owned(), name: "url.go".to_owned() };
         let why = "the ported fix doesn't compile: url.go:3:4: undefined: x".to_owned();
-        assert_eq!(Complaint::of_log(log), [Complaint { place, why }]);
+        assert_eq!(Complaint::of_log(log), [Complaint { place, why, may_be_transient: false }]);
+        assert!(Complaint::of_log("a.go:1:2: module lookup disabled by GOPROXY=off")[0].may_be_transient);
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use suture_advisory::recipe::{Commit, FilePart, Recipe, Releases, Take};
 
@@ -12,6 +13,36 @@ use crate::error::{BuildError, PortError};
 
 /// The old and the new content of each changed file.
 pub(crate) type Changes = BTreeMap<PathBuf, [Content; 2]>;
+
+/// A file with tests that comes with a fix.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TestFile {
+    pub(crate) path: PathBuf,
+    /// Its content before and after upstream's change.
+    pub(crate) sides: [Content; 2],
+    /// For Java, a zip archive of the directory of tests that it is in.
+    pub(crate) archive: Option<Rc<[u8]>>,
+}
+
+impl TestFile {
+    pub(crate) fn new((path, sides): (PathBuf, [Content; 2])) -> Self {
+        Self { path, sides, archive: None }
+    }
+
+    pub(crate) fn texts(&self) -> [String; 2] {
+        self.sides
+            .each_ref()
+            .map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()).into_owned())
+    }
+}
+
+/// One fix for the running version.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Backport {
+    pub(crate) changes: Changes,
+    /// They are not merged, because tests conflict much more often than the code does.
+    pub(crate) tests: Vec<TestFile>,
+}
 
 /// The published source of one component.
 pub(crate) trait Upstream {
@@ -42,18 +73,19 @@ pub(crate) struct Port<'a> {
     upstream: &'a mut dyn Upstream,
     running: PathBuf,
     changes: Changes,
+    tests: Vec<TestFile>,
 }
 
 impl<'a> Port<'a> {
     pub(crate) fn new(upstream: &'a mut dyn Upstream) -> Result<Self, BuildError> {
-        Ok(Self { running: upstream.tree(None)?, upstream, changes: Changes::new() })
+        Ok(Self { running: upstream.tree(None)?, upstream, changes: Changes::new(), tests: Vec::new() })
     }
 
     pub(crate) fn of_recipe(
         mut self,
         recipe: &Recipe,
         git: &mut Repositories,
-    ) -> Result<Changes, BuildError> {
+    ) -> Result<Backport, BuildError> {
         recipe.check().map_err(PortError::Recipe)?;
         for take in &recipe.takes {
             let named = take.files.iter().map(|part| PathBuf::from(&part.path));
@@ -62,10 +94,15 @@ impl<'a> Port<'a> {
                 (Some(Releases { from, to, .. }), _) => {
                     differing(&[self.upstream.tree(Some(from))?, self.upstream.tree(Some(to))?], named)
                 }
-                (_, Some(commit)) if take.files.is_empty() => {
-                    commits::located(git.changes(commit)?.1, &[&self.running])?
+                (_, Some(commit)) => {
+                    let fetched = git.fetch(commit)?;
+                    self.tests.extend(fetched.tests(&[&self.running]));
+                    if take.files.is_empty() {
+                        commits::located(fetched.changes, &[&self.running])?
+                    } else {
+                        commits::named(&fetched.changes, named)
+                    }
                 }
-                (_, Some(commit)) => commits::named(&git.changes(commit)?.1, named),
                 (None, None) => continue,
             };
             for FilePart { path, lines, .. } in &take.files {
@@ -77,6 +114,7 @@ impl<'a> Port<'a> {
                     *new = Some(text.map_err(|line| unchanged(format!("{path}:{line}")))?.into());
                 }
             }
+            self.tests.extend(changes.extract_if(.., |path, _| commits::is_test(path)).map(TestFile::new));
             self.merge(changes, "the recipe")?;
         }
         for edit in &recipe.edits {
@@ -94,11 +132,13 @@ impl<'a> Port<'a> {
         all: &[Commit],
         fixed: &str,
         git: &mut Repositories,
-    ) -> Result<Changes, BuildError> {
+    ) -> Result<Backport, BuildError> {
         let mut subjects = BTreeMap::<_, Result<(), BuildError>>::new();
         for commit in all {
-            let (subject, changes) = git.changes(commit)?;
-            let result = self.merge_released(changes, &format!("commit {:.12}", commit.hash), fixed);
+            let fetched = git.fetch(commit)?;
+            let (tests, subject) = (fetched.tests(&[&self.running]), fetched.subject);
+            let result = self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed);
+            self.tests.extend(tests.into_iter().filter(|_| result.is_ok()));
             if subjects.get(&subject).is_none_or(Result::is_err) {
                 subjects.insert(subject, result);
             }
@@ -106,7 +146,7 @@ impl<'a> Port<'a> {
         subjects.into_values().collect::<Result<(), _>>().map(|()| self.finish())
     }
 
-    pub(crate) fn of_releases(mut self, releases: &Releases) -> Result<Changes, BuildError> {
+    pub(crate) fn of_releases(mut self, releases: &Releases) -> Result<Backport, BuildError> {
         let changes = self.upstream.between(releases)?;
         self.merge(changes, &releases.to).map(|()| self.finish())
     }
@@ -143,8 +183,8 @@ impl<'a> Port<'a> {
         &mut self.changes.entry(file).or_insert_with_key(running)[1]
     }
 
-    fn finish(mut self) -> Changes {
+    fn finish(mut self) -> Backport {
         self.changes.retain(|_, [old, new]| old != new);
-        self.changes
+        Backport { changes: self.changes, tests: self.tests }
     }
 }

@@ -1,14 +1,15 @@
 //! Fetches single commits with `git`, so that the user's mirrors and logins count. Nothing is checked out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::rc::Rc;
 use std::time::Duration;
 
 use suture_advisory::recipe::{Commit, is_inner_path};
 use suture_os::command::{Leftovers, succeed};
 
-use super::changes::Changes;
+use super::changes::{Changes, TestFile};
 use crate::error::PortError;
 
 const TIMEOUT: Duration = Duration::from_mins(10);
@@ -18,13 +19,49 @@ const FILES_MAX: usize = 500;
 const ASIDE: [&str; 8] =
     ["test", "tests", "testdata", "doc", "docs", "release-notes", ".changelog", ".github"];
 
+/// Where Maven and Gradle keep the tests of a module.
+const JAVA_TESTS: &str = "src/test";
+
+/// One commit.
+pub(crate) struct Fetched {
+    pub(super) subject: String,
+    /// Its changes against its first parent.
+    pub(super) changes: Changes,
+    /// A zip archive of the directories in which it changes Java tests, for their helpers and resources.
+    test_directories: Option<Rc<[u8]>>,
+}
+
+impl Fetched {
+    /// The tests that it changes: those of Go by their paths in the module, of which `trees` are releases.
+    pub(super) fn tests(&self, trees: &[&Path]) -> Vec<TestFile> {
+        let root = root(&self.changes, trees);
+        let test = |(path, sides): (&PathBuf, &[_; 2])| {
+            let (path, archive) = match java_tests(path) {
+                Some(_) => (path.as_path(), self.test_directories.clone()),
+                None => (path.strip_prefix(root.as_ref()?).ok().filter(|_| is_test(path))?, None),
+            };
+            is_inner_path(&path.to_string_lossy()).then(|| TestFile {
+                path: path.to_owned(),
+                sides: sides.clone(),
+                archive,
+            })
+        };
+        self.changes.iter().filter_map(test).collect()
+    }
+}
+
+/// The directory of tests that a Java file is in.
+pub(crate) fn java_tests(file: &Path) -> Option<&Path> {
+    file.extension().filter(|end| *end == "java")?;
+    file.ancestors().find(|directory| directory.ends_with(JAVA_TESTS))
+}
+
 /// Remembers the repositories that can't be reached, so that each is waited for once.
 #[derive(Default)]
 pub(crate) struct Repositories(BTreeMap<String, String>);
 
 impl Repositories {
-    /// The subject of a commit, and its changes against its first parent.
-    pub(crate) fn changes(&mut self, commit: &Commit) -> Result<(String, Changes), PortError> {
+    pub(crate) fn fetch(&mut self, commit: &Commit) -> Result<Fetched, PortError> {
         let result = self.0.get(&commit.repository).cloned().map_or_else(|| fetch(commit), Err);
         result.map_err(|said| {
             if said.contains("unable to access") {
@@ -35,7 +72,7 @@ impl Repositories {
     }
 }
 
-fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<(String, Changes), String> {
+fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
     let directory = tempfile::tempdir().map_err(|error| error.to_string())?;
     let git = |arguments: &[&str]| {
         let mut git = Command::new("git");
@@ -62,7 +99,18 @@ fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<(String, Changes), 
         });
         changes.insert(path.into(), [old?, new?]);
     }
-    Ok((text(&["rev-list", "--max-count=1", "--format=%s", hash])?.lines().skip(1).collect(), changes))
+    let tests: BTreeSet<_> = changes.keys().filter_map(|file| java_tests(file)?.to_str()).collect();
+    let archive = directory.path().join("tests.zip");
+    let output = format!("--output={}", archive.display());
+    let arguments = ["--literal-pathspecs", "archive", "--format=zip", &output, hash, "--"];
+    // Without the archive, only tests that need no helper compile.
+    let is_archived =
+        !tests.is_empty() && git(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok();
+    Ok(Fetched {
+        subject: text(&["rev-list", "--max-count=1", "--format=%s", hash])?.lines().skip(1).collect(),
+        changes,
+        test_directories: std::fs::read(archive).ok().filter(|_| is_archived).map(Into::into),
+    })
 }
 
 /// The changes of these files of a component, which may lie in any directory of its repository.
@@ -75,14 +123,18 @@ pub(super) fn named(changes: &Changes, files: impl Iterator<Item = PathBuf>) -> 
     files.filter_map(find).collect()
 }
 
+/// The directory of a component in the repository.
+fn root(changes: &Changes, trees: &[&Path]) -> Option<PathBuf> {
+    let has = |path: &Path| trees.iter().any(|tree| tree.join(path).is_file());
+    let mut code = changes.keys().filter(|path| !is_aside(path));
+    code.find_map(|path| path.ancestors().filter(|root| path.strip_prefix(root).is_ok_and(has)).last())
+        .map(Path::to_owned)
+}
+
 /// The changes by their paths in a component, of which `trees` are releases. All code of the commit must be in it.
 pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, PortError> {
     let has = |path: &Path| trees.iter().any(|tree| tree.join(path).is_file());
-    let mut roots = changes
-        .keys()
-        .filter(|path| !is_aside(path))
-        .filter_map(|path| path.ancestors().filter(|root| path.strip_prefix(root).is_ok_and(has)).last());
-    let (root, mut found) = (roots.next().map(Path::to_owned), Changes::new());
+    let (root, mut found) = (root(&changes, trees), Changes::new());
     for (path, sides) in changes {
         let inner = root.as_ref().and_then(|root| path.strip_prefix(root).ok());
         let is_published = inner.is_some_and(has);
@@ -103,7 +155,7 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
     Ok(found)
 }
 
-fn is_test(path: &Path) -> bool {
+pub(super) fn is_test(path: &Path) -> bool {
     path.to_string_lossy().ends_with("_test.go")
 }
 

@@ -71,6 +71,12 @@ impl Search {
         self.unexplained.extend(failures);
     }
 
+    /// Refuses an accepted candidate. The others may have passed only together with it.
+    pub(crate) fn reject(&mut self, candidate: usize, why: String) {
+        self.refused.insert(candidate, why);
+        self.accepted.clear();
+    }
+
     /// The members of a trial that have passed no earlier one.
     pub(crate) fn untried(&self, trial: &Set) -> Set {
         trial - &self.accepted

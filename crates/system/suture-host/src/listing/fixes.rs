@@ -155,7 +155,8 @@ impl Fix {
             })
             .filter_map(|step| Some(Component { version: step.to.clone()?, ..step.from.clone() }));
         // Bundles of earlier releases have only their steps.
-        let mut versions = if record.raised.is_empty() { stepped.collect() } else { record.raised.clone() };
+        let mut versions =
+            if record.raised.is_empty() { stepped.collect() } else { record.raised_in(&file.build).to_vec() };
         versions.retain(|component| component.ecosystem != Ecosystem::Debian);
         versions
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use suture_builder::{Complaint, FixState, Pair, Ports, Trial};
+use suture_builder::{Complaint, FixState, Pair, Ports, Tester, Trial};
 use suture_proposal::update::Fate;
 
 use super::{Built, Observer, Outcome, Ported, obstacles, rewrite};
@@ -25,20 +25,32 @@ pub(super) struct Trials<'a> {
 
 impl Trials<'_> {
     pub(super) fn run(mut self) -> Result<Outcome, Failure> {
-        let (mut best, mut accepted) = (None, BTreeSet::new());
-        while let Some(changes) = self.fixes.next_trial() {
-            best = match self.trial(&changes)? {
-                Trial::Passed(result) => Some(result),
-                Trial::Unchanged => None,
-                Trial::Failed(complaints) => {
-                    tracing::debug!(?changes, ?complaints);
-                    self.fixes.report(&changes, &complaints);
-                    continue;
-                }
-            };
-            self.fixes.report(&changes, &[]);
-            accepted = changes;
-        }
+        let (mut tester, mut had_transient_failure) = (Tester::default(), false);
+        let (best, accepted, tests) = loop {
+            let (mut best, mut accepted) = (None, BTreeSet::new());
+            while let Some(changes) = self.fixes.next_trial() {
+                best = match self.trial(&changes)? {
+                    Trial::Passed(result) => Some(result),
+                    Trial::Unchanged => None,
+                    Trial::Failed(complaints) => {
+                        tracing::debug!(?changes, ?complaints);
+                        had_transient_failure |=
+                            complaints.iter().any(|complaint| complaint.may_be_transient);
+                        self.fixes.report(&changes, &complaints);
+                        continue;
+                    }
+                };
+                self.fixes.report(&changes, &[]);
+                accepted = changes;
+            }
+            if best.is_none() {
+                break (None, accepted, BTreeMap::new());
+            }
+            let checked = tester.check(self.fixes, &accepted, &mut |what| self.observer.step(what));
+            if let Some(tests) = checked.map_err(|error| failure(&error))? {
+                break (best, accepted, tests);
+            }
+        };
         let mut has_effect = BTreeMap::new();
         if let Some((built, pair)) = &best {
             self.observer.builds(pair)?;
@@ -51,13 +63,17 @@ impl Trials<'_> {
             }
         }
         let result = |(fix, state)| {
-            let (fate, draft) = match state {
-                FixState::Accepted(change) if has_effect.get(&change) == Some(&true) => (Fate::Live, None),
-                FixState::Accepted(_) => (Fate::Open(UNCHANGED.to_owned()), None),
-                FixState::Unused => (Fate::NotInProgram, None),
-                FixState::Refused(why) => (Fate::Open(why), self.fixes.draft(fix)),
+            let (fate, draft, tests) = match state {
+                FixState::Accepted(change) if has_effect.get(&change) == Some(&true) => {
+                    (Fate::Live, None, tests.get(&change).cloned())
+                }
+                FixState::Accepted(_) => (Fate::Open(UNCHANGED.to_owned()), None, None),
+                FixState::Unused => (Fate::NotInProgram, None, None),
+                FixState::Refused(why) => (Fate::Open(why), self.fixes.draft(fix), None),
             };
-            Ported { fate, draft }
+            let may_be_transient =
+                matches!(fate, Fate::Open(_)) && (had_transient_failure || self.fixes.lacks_source(fix));
+            Ported { fate, draft, tests: tests.unwrap_or_default(), may_be_transient }
         };
         let results = self.fixes.states().into_iter().enumerate().map(result).collect();
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))

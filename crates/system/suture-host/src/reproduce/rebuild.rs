@@ -76,6 +76,11 @@ pub(super) fn rebuild(
         {
             rebuilt.meta.tool.clone_from(&delta.delta.meta.tool);
         }
+        if let Some((rebuilt, replaced)) =
+            comparison.delta.as_mut().zip(crate::renewal::replaced(&delta.facts.notes))
+        {
+            crate::renewal::mark(rebuilt, replaced);
+        }
         let rebuilt = comparison::written(&comparison)?.map(|file| format::id(&file).to_string());
         let found = Found { origin: &origin, build_ids: &build_ids, comparison: &comparison, id: rebuilt };
         outcomes.push(Outcome::of(delta, recorded, found));

@@ -44,6 +44,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         supply: &super::supply(&args.search)?,
         probation: args.probation,
         members: args.members,
+        again: args.again,
     };
     let mut survey = request.survey(console)?;
     let due = survey.updates.iter().filter(|own| own.is_due()).count();
@@ -146,6 +147,7 @@ fn restart(page: &mut Page, restart: &Restart) {
     };
     verdicts::line(page, "versions", tone, &restart.update.to);
     verdicts::restart(page, &restart.update, &restart.fates, mark);
+    restart.not_rehearsed.as_ref().inspect(|why| verdicts::line(page, "unrehearsed", Tone::Warn, why));
     verdicts::line(page, "  next", Tone::Faint, &next);
 }
 

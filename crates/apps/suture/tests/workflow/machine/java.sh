@@ -56,8 +56,29 @@ maven_release() {
 #!/bin/bash -e
 [[ \$* != *effective-pom* ]]
 [[ ! \$* =~ -Dartifact=org.example:answer:([0-9.]+) ]] || cp "$WORK/repository/answer-\${BASH_REMATCH[1]}.jar" .
+[[ \$(< pom.xml) != *junit-platform-console* ]] || cp "$WORK/repository/junit.jar" .
 [[ \$(< pom.xml) =~ answer.*1.0.([0-9])(.?)./version..classifier.(sources)? ]]
 cp "$WORK/repository/answer-1.0.\$((BASH_REMATCH[1] - \${#BASH_REMATCH[2]}))\${BASH_REMATCH[3]:+-sources}.jar" .
 END
   chmod +x bin/mvn
+}
+
+# Publishes a stand-in for JUnit's launcher, which runs one method.
+junit() {
+  local tree
+  tree=$(mktemp -d)
+  echo 'package org.junit.jupiter.api; public @interface Test {}' > "$tree/Test.java"
+  cat > "$tree/ConsoleLauncher.java" << 'END'
+package org.junit.platform.console;
+
+public class ConsoleLauncher {
+  public static void main(String[] arguments) throws Exception {
+    Class<?> suite = Class.forName(arguments[3].replace("--select-class=", ""));
+    suite.getMethod(arguments[4].replace("--include-methodname=.*#", "")).invoke(suite.getConstructor().newInstance());
+    System.out.println("[ 1 tests successful ]");
+  }
+}
+END
+  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData -d "$tree" "$tree"/*.java
+  env -C "$tree" zip --quiet --recurse-paths "$WORK/repository/junit.jar" org
 }

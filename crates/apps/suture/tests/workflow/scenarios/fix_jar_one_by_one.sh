@@ -24,6 +24,12 @@ java_daemon
 release 1.0.1 new old new OFF
 release 1.0.2 new new new OFF
 code old old old | commit src/main/java/Answer.java
+commit src/test/java/Helper.java <<< 'class Helper { static void expect(String got) { assert got.equals("new"); } }'
+junit
+echo 'public class AnswerTest {
+  @org.junit.jupiter.api.Test
+  public void first() { Helper.expect(Answer.first()); }
+}' > upstream/src/test/java/AnswerTest.java
 code new old old | commit src/main/java/Answer.java
 linked_advisory CVE-2099-0001 Maven org.example:answer 0 1.0.1
 advisory CVE-2099-0002 Maven org.example:answer 0 1.0.2
@@ -39,6 +45,7 @@ start_java -cp "$WORK/lib/*" Server
 exits 3 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s --json
 states patched patched patched open
 json '.updates[0].fates["CVE-2099-0004"].why | contains("Mode")'
+prints "upstream's AnswerTest.first failed before the port and passed after it"
 answers 'new new new'
 
 cat > "$RECIPES/rehearsal.toml" << 'END'

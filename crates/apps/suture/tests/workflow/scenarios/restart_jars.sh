@@ -21,6 +21,10 @@ done
 installed=(/usr/lib/jvm/java-*-openjdk-amd64/bin/java)
 supervised "${installed[0]}" -Xmx32m -XX:-UsePerfData -cp lib/server-1.0.0.jar:lib/answer-1.0.0.jar Server
 
+exits 3 without bwrap -- suture fix server --yes --restart-with respawn
+prints "it can't be rehearsed"
+same_process
+
 exits 3 suture fix server --yes --restart-with respawn --probation 1s
 prints 'CVE-2099-0002: server-1.0.0.jar needs Answer.text, which answer-1.0.2.jar lacks'
 prints "CVE-2099-0003: Maven can't fetch"
@@ -30,9 +34,10 @@ answers fixed
 exits 0 suture fix server --yes --restart-with respawn --probation 1s --new-releases
 answers newer
 
-for answer in fixed vulnerable; do
-  exits 0 suture fix server --undo --restart
-  answers $answer
-done
+exits 0 suture fix --undo --restart
+prints 'only the latest of 2 updates'
+answers fixed
+exits 0 suture fix server --undo --restart
+answers vulnerable
 [ "$(echo lib/*)" = 'lib/answer-1.0.0.jar lib/server-1.0.0.jar' ]
 cmp {.,lib}/answer-1.0.0.jar

@@ -30,6 +30,8 @@ exits 0 suture case show "${case##*/}" --cases "${case%/*}"
 prints CVE-2099-0001
 grep 'read delta' "$case/timeline.jsonl"
 exits 5 suture exposure CVE-2099-0001
+# A second `propose` keeps the scan of the patched program.
+exits 0 suture propose
 exits 0 by rob suture approve rustserver --dry-run
 prints 'the consensus class is unknown for rustserver'
 prints '; verified by a probe'

@@ -18,7 +18,10 @@ printf '%s\n' 'version = 1' 'stage = [{ count = 1, soak = "1s" }, { percent = 10
 exits 3 suture propose goserver --plan plan.toml --json
 json '.restarts[0].follows == [.proposals[0].name] and .restarts[0].fates["GO-2099-0002"].state == "restart"'
 live=$(jq --raw-output '.proposals[0].name' <<< "$OUT") restart=$(jq --raw-output '.restarts[0].name' <<< "$OUT")
+exits 3 suture propose goserver
+omits porting
 exits 0 by rob suture approve goserver --yes
+prints 'CVE-2099-0001: no upstream test was found'
 prints 'GO-2099-0002 is closed BY A RESTART'
 prints 'passed: new-version, way-back'
 prints "suture rollout start $restart"

@@ -9,14 +9,14 @@ use semver::Version;
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, Take};
 
-use super::source;
 use super::trees::{Module, ModulePath, Trees, Versions};
+use super::{source, testing};
 use crate::error::{BuildError, GoError};
 use crate::go::files::{built_from, is_go};
 use crate::go::modules::{self, STANDARD, number};
 use crate::go::versions::{ModuleChange, Target};
 use crate::module_fix::ModuleFix;
-use crate::ports::changes::{Changes, Port, read, take_of};
+use crate::ports::changes::{Backport, Changes, Port, TestFile, Upstream as _, read, take_of};
 use crate::ports::commits::Repositories;
 use crate::ports::text::Content;
 
@@ -48,6 +48,11 @@ pub(super) struct Candidate {
     /// The files whose content changes, or whose meaning does in a newer language.
     pub(super) files: Vec<FileChange>,
     pub(super) unlinked: Versions,
+    /// The test files of its own module that come with it.
+    pub(super) tests: Vec<TestFile>,
+    /// The release that has their helpers and their data.
+    pub(super) test_tree: PathBuf,
+    pub(super) has_commits: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,12 +72,13 @@ pub(super) struct FileChange {
 }
 
 impl Candidate {
-    /// The candidates for a fix, the best first, or why there is none.
+    /// The candidates for a fix, the best first, or why there is none. Sets `lacks_source` if a later attempt may find more.
     pub(super) fn all(
         trees: &mut Trees<'_>,
         module: &str,
         fix: &FixLocation,
         git: &mut Repositories,
+        lacks_source: &mut bool,
     ) -> Result<Vec<Self>, String> {
         let unchanged = format!(
             "{module} {} changes no code that its advisory names, so a patch can't contain the fix; see the advisory",
@@ -80,7 +86,10 @@ impl Candidate {
         );
         let module = if module == "stdlib" { STANDARD } else { module };
         let picked = Self::pick(trees, module, fix, git);
+        let is_missing =
+            |result: &Result<_, BuildError>| result.as_ref().is_err_and(BuildError::may_be_transient);
         if fix.recipe.is_some() {
+            *lacks_source = is_missing(&picked);
             return picked.map(Vec::from_iter).map_err(|error| error.to_string());
         }
         let has_idle_commits = matches!(&picked, Ok(Some(picked)) if picked.files.is_empty());
@@ -92,10 +101,12 @@ impl Candidate {
         if matches!(&upgrade, Ok(Some(upgrade)) if upgrade.files.is_empty()) {
             return Err(unchanged);
         }
+        *lacks_source = is_missing(&picked);
         let mut all = vec![Ok(picked.unwrap_or_default()), upgrade, Self::backport(trees, module, fix)];
         if module != STANDARD && !fix.packages.is_empty() {
             all.push(Self::upgrade(trees, module, &fix.version, &BTreeSet::new()));
         }
+        *lacks_source |= all.iter().any(is_missing);
         let why = all.iter().find_map(|result| result.as_ref().err()).map(ToString::to_string);
         let found: Vec<_> =
             all.into_iter().flatten().flatten().filter(|found| !found.files.is_empty()).collect();
@@ -120,7 +131,7 @@ impl Candidate {
         git: &mut Repositories,
     ) -> Result<Option<Self>, BuildError> {
         let upstream = &mut Module(trees, module);
-        let (changes, newest) = match (&fix.recipe, &fix.release) {
+        let (Backport { changes, mut tests }, newest) = match (&fix.recipe, &fix.release) {
             (Some(recipe), _) => {
                 let releases = recipe.takes.iter().flat_map(|take| &take.releases);
                 let newest = releases.flat_map(|releases| number(module, &releases.to)).max();
@@ -131,6 +142,12 @@ impl Candidate {
             }
             _ => return Ok(None),
         };
+        let takes = || fix.recipe.iter().flat_map(|recipe| &recipe.takes);
+        let directories = changes.keys().filter_map(|path| path.parent()).collect();
+        for whole in takes().filter(|take| take.files.is_empty()).flat_map(|take| &take.releases) {
+            let sides = [upstream.tree(Some(&whole.from))?, upstream.tree(Some(&whole.to))?];
+            tests.extend(testing::between(&sides, &directories));
+        }
         // That release decides the version of the language, and knows the new settings.
         let versions = newest.map(|version| (module.to_owned(), modules::spelt(module, &version)));
         let tree = trees.tree(module, &versions.into_iter().collect())?;
@@ -146,6 +163,9 @@ impl Candidate {
             hook: hook.map(|(directory, name)| (directory.into(), name.to_owned())),
             files,
             unlinked: Versions::new(),
+            tests,
+            test_tree: tree,
+            has_commits: fix.recipe.is_none() || takes().any(|take| take.commit.is_some()),
         }))
     }
 
@@ -197,6 +217,14 @@ impl Candidate {
                 packages.insert(package, number(module, version)?);
             }
         }
+        // The tests of the packages that an advisory names are those of its fix.
+        let own = files.iter().filter(|file| file.owner.0 == module && file.old != file.new);
+        let is_named = |file: &&FileChange| named.contains(&file.package);
+        let has_named = own.clone().any(|file| is_named(&file));
+        let directories =
+            own.filter(|file| !has_named || is_named(file)).map(|file| &*file.owner.1).collect();
+        let sides = [trees.tree(module, &before)?, trees.tree(module, &after)?];
+        let (tests, [_, test_tree]) = (testing::between(&sides, &directories), sides);
         let method = if from.is_some() { Method::Backport } else { Method::Upgrade };
         Ok(Self {
             method,
@@ -208,6 +236,9 @@ impl Candidate {
             packages,
             files,
             unlinked,
+            tests,
+            test_tree,
+            has_commits: false,
         })
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, Take};
@@ -10,15 +11,16 @@ use suture_classes::jar::Jar;
 use suture_delta::report::Report;
 use suture_text::page::counted;
 
-use super::Coordinates;
 use super::rebuild::{Rebuilder, diff};
 use super::sources::Sources;
+use super::{Coordinates, junit};
 use crate::error::{BuildError, PortError};
 use crate::package::{Origins, Release};
 use crate::ports::blame::{self, Complaint, Match, Place};
-use crate::ports::changes::{Changes, Port, Upstream as _, differing, take_of};
+use crate::ports::changes::{Backport, Changes, Port, TestFile, Upstream as _, differing, take_of};
 use crate::ports::commits::Repositories;
 use crate::ports::search::Search;
+use crate::ports::testing::{Outcomes, Test};
 use crate::ports::text::Merges;
 use crate::ports::{FixState, Ports, Trial};
 use crate::{ModuleFix, Pair};
@@ -28,6 +30,14 @@ use crate::{ModuleFix, Pair};
 struct Candidate {
     changes: Changes,
     options: Vec<String>,
+    tests: Vec<TestFile>,
+}
+
+/// Why a source gave no candidate.
+#[derive(Clone)]
+struct Missing {
+    why: String,
+    may_be_transient: bool,
 }
 
 /// The fixes of one jar.
@@ -36,7 +46,7 @@ pub struct JarFixes {
     merges: Merges,
     candidates: Vec<Candidate>,
     /// For each fix, why a source gave no candidate, and the start of a recipe.
-    notes: Vec<(Vec<String>, Option<Take>)>,
+    notes: Vec<(Vec<Missing>, Option<Take>)>,
     search: Search,
 }
 
@@ -69,8 +79,10 @@ impl JarFixes {
                 draft.clone_from(&releases[release].1);
             }
             notes.push((results.iter().filter_map(|result| result.clone().err()).collect(), draft));
-            let found = results.into_iter().flatten().filter(|changes| !changes.is_empty());
-            options.push(found.map(|changes| Candidate { changes, options: fix.options() }).collect());
+            let found = results.into_iter().flatten().filter(|port| !port.changes.is_empty());
+            let candidate =
+                |Backport { changes, tests }| Candidate { changes, options: fix.options(), tests };
+            options.push(found.map(candidate).collect());
         }
         let (search, candidates) = Search::among(&options);
         Ok(Self { rebuilder, merges: Merges::default(), candidates, notes, search })
@@ -83,17 +95,18 @@ impl JarFixes {
 }
 
 /// Only an interruption concerns all fixes.
-fn tolerated<T>(result: Result<T, BuildError>) -> Result<Result<T, String>, BuildError> {
+fn tolerated<T>(result: Result<T, BuildError>) -> Result<Result<T, Missing>, BuildError> {
     match result {
         Err(error @ BuildError::Interrupted { .. }) => Err(error),
-        result => Ok(result.map_err(|error| error.to_string())),
+        result => Ok(result
+            .map_err(|error| Missing { why: error.to_string(), may_be_transient: error.may_be_transient() })),
     }
 }
 
 /// All that one release has changed, if its sources show all of that.
-fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> Result<Changes, BuildError> {
+fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> Result<Backport, BuildError> {
     let Some(releases) = sources.previous(release)?.and_then(|before| Releases::new(&before, release)) else {
-        return Ok(Changes::new());
+        return Ok(Backport::default());
     };
     *draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
     let changes = Port::new(sources)?.of_releases(&releases)?;
@@ -178,15 +191,40 @@ impl Ports for JarFixes {
     }
 
     fn states(&self) -> Vec<FixState> {
-        let state = |(fix, (reasons, _)): (usize, &(Vec<String>, _))| match self.search.result(fix) {
+        let state = |(fix, (reasons, _)): (usize, &(Vec<Missing>, _))| match self.search.result(fix) {
             Ok(change) => FixState::Accepted(change),
             Err(why) if !why.is_empty() => FixState::Refused(why),
             Err(_) if reasons.is_empty() => {
                 FixState::Refused("no commit or single release is known to hold its fix".to_owned())
             }
-            Err(_) => FixState::Refused(reasons.join("; and ")),
+            Err(_) => FixState::Refused(
+                reasons.iter().map(|missing| missing.why.as_str()).collect::<Vec<_>>().join("; and "),
+            ),
         };
         self.notes.iter().enumerate().map(state).collect()
+    }
+
+    fn tests(&self, change: usize) -> Vec<Test> {
+        junit::changed_tests(change, &self.candidates[change].tests)
+    }
+
+    fn run_tests(
+        &mut self,
+        tests: &[Test],
+        trial: &BTreeSet<usize>,
+        deadline: Instant,
+    ) -> Result<Outcomes, BuildError> {
+        let jar = self.rebuilder.for_tests(&merged(&mut self.merges, &self.candidates, trial)?)?;
+        let tests: Vec<_> = tests.iter().map(|test| (test, &*self.candidates[test.change].tests)).collect();
+        junit::run(&self.rebuilder.compiler, &jar, &tests, deadline)
+    }
+
+    fn reject(&mut self, change: usize, why: String) {
+        self.search.reject(change, why);
+    }
+
+    fn lacks_source(&self, fix: usize) -> bool {
+        self.notes[fix].0.iter().any(|missing| missing.may_be_transient)
     }
 
     fn draft(&self, fix: usize) -> Option<Take> {

@@ -45,6 +45,14 @@ impl Compiler {
         Ok(Self { home: home.ok_or(PackageError::ToolMissing { name: "javac".to_owned() })? })
     }
 
+    /// A sandbox with the JDK, whose compiler is `$JAVAC`.
+    pub(super) fn sandbox(&self) -> Sandbox {
+        let mut sandbox = Sandbox::of_host();
+        "bin conf jre lib release".split(' ').for_each(|part| sandbox.show(&self.home.join(part)));
+        sandbox.set("JAVAC", self.home.join("bin/javac"));
+        sandbox
+    }
+
     pub(super) fn version(&self) -> String {
         let release =
             suture_text::properties::parse(&fs::read(self.home.join("release")).unwrap_or_default());
@@ -122,11 +130,9 @@ impl Compiler {
         write(&work.join("list"), list.join("\n").as_bytes()).map_err(failed())?;
         let class_path =
             copy_libraries(jar, &work).and_then(|path| sandbox::files::hand_over(&work).map(|()| path));
-        let mut sandbox = Sandbox::of_host();
-        "bin conf jre lib release".split(' ').for_each(|part| sandbox.show(&self.home.join(part)));
+        let mut sandbox = self.sandbox();
         sandbox.mount("/tmp/work", Mount::Writable(work.clone()));
         sandbox.set("CLASSPATH", class_path.map_err(failed())?);
-        sandbox.set("JAVAC", self.home.join("bin/javac"));
         let script = format!(
             "cd /tmp/work/source && mkdir ../out && \"$JAVAC\" {OPTIONS} {language} -d ../out @../list"
         );
@@ -150,7 +156,7 @@ impl Compiler {
 }
 
 /// Returns the class path, in which the jar itself comes first.
-fn copy_libraries(jar: &Path, work: &Path) -> std::io::Result<String> {
+pub(super) fn copy_libraries(jar: &Path, work: &Path) -> std::io::Result<String> {
     let directory = suture_os::files::directory_of(jar);
     let others = files(directory).into_iter().map(|file| directory.join(file));
     let others = others.filter(|file| file != jar && file.extension().is_some_and(|end| end == "jar"));
@@ -178,7 +184,7 @@ fn add_users(changes: &mut Changes, tree: &Path, constants: &[String]) -> bool {
 }
 
 /// The file and the message of the first error.
-fn first_error(log: &str, default: &str) -> (String, String) {
+pub(super) fn first_error(log: &str, default: &str) -> (String, String) {
     let mut lines = log.lines().skip_while(|line| log.contains(": error: ") && !line.contains(": error: "));
     let first = lines.next().unwrap_or_default();
     let symbol = lines.take(3).find_map(|line| line.trim().strip_prefix("symbol:")).unwrap_or_default();

@@ -22,11 +22,13 @@ fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
 
 pub(in crate::package) struct Rebuilder {
     pub(super) sources: Sources,
-    compiler: Compiler,
+    pub(super) compiler: Compiler,
     libraries: TempDir,
     /// The content that runs, if that is known. It is proven before the first build.
     running: Option<Vec<u8>>,
     proven: Option<Vec<u8>>,
+    /// The libraries of its tests, once they are fetched.
+    test_libraries: Option<TempDir>,
 }
 
 impl Rebuilder {
@@ -35,7 +37,14 @@ impl Rebuilder {
         running: Option<Vec<u8>>,
     ) -> Result<Self, BuildError> {
         let (compiler, libraries) = (Compiler::find()?, tempfile::tempdir().map_err(failed())?);
-        Ok(Self { sources: Sources::new(coordinates)?, compiler, libraries, running, proven: None })
+        Ok(Self {
+            sources: Sources::new(coordinates)?,
+            compiler,
+            libraries,
+            running,
+            proven: None,
+            test_libraries: None,
+        })
     }
 
     /// Where the old jar lies beside its libraries, after the first build.
@@ -58,6 +67,24 @@ impl Rebuilder {
             return Err(PortError::Outside { file: file.display().to_string() }.into());
         }
         Ok(Jars::new(self.build(&changes, fix)?, self.path(), self.libraries))
+    }
+
+    /// The path of the jar with these changes, beside the libraries of its tests.
+    pub(super) fn for_tests(&mut self, changes: &Changes) -> Result<PathBuf, BuildError> {
+        let content = match &self.proven {
+            Some(old) if changes.is_empty() => old.clone(),
+            _ => self.build(changes, &[])?.new,
+        };
+        let libraries = match &mut self.test_libraries {
+            Some(libraries) => libraries,
+            none => {
+                let libraries = tempfile::tempdir().map_err(failed())?;
+                self.sources.test_libraries(libraries.path())?;
+                none.insert(libraries)
+            }
+        };
+        let path = libraries.path().join(self.sources.running.file());
+        fs::write(&path, content).map(|()| path).map_err(failed())
     }
 
     /// The builds with these changes, whose diff is `fix`.

@@ -100,7 +100,7 @@ impl Sources {
 
     /// Puts the running jar into a directory, with the libraries that it was compiled against.
     pub(super) fn libraries(&self, into: &Path) -> Result<PathBuf, BuildError> {
-        let (own, optional) = (self.running.element(true), self.optional()?);
+        let (own, optional) = (self.running.element(true), self.uninherited(false)?);
         // Most files compile without the optional ones, of which some may be unpublished.
         if optional.is_empty() || copy_dependencies(&[&*own, &optional].concat(), into)?.is_err() {
             return self.running.copy_into(into);
@@ -108,15 +108,30 @@ impl Sources {
         Ok(into.join(self.running.file()))
     }
 
+    /// Puts the libraries of the jar's tests into a directory, with `JUnit`'s launcher.
+    pub(super) fn test_libraries(&self, into: &Path) -> Result<(), BuildError> {
+        let launcher = Coordinates::parse(super::junit::LAUNCHER).map(|launcher| launcher.element(false));
+        let least = self.running.element(true) + &launcher.unwrap_or_default();
+        // Some libraries of tests are unpublished modules of the project.
+        if copy_dependencies(&(least.clone() + &self.uninherited(true)?), into)?.is_err() {
+            copy_dependencies(&least, into)?
+                .map_err(|said| BuildError::doing("fetching JUnit")(std::io::Error::other(said)))?;
+        }
+        Ok(())
+    }
+
     /// Maven only reads the artifact's POM here. As the project of a build, it would load its extensions.
-    fn optional(&self) -> Result<String, BuildError> {
+    fn uninherited(&self, with_tests: bool) -> Result<String, BuildError> {
         let place = tempfile::tempdir().map_err(failed())?;
         let arguments =
             [EFFECTIVE_POM, "-Doutput=effective.xml", &format!("-Dartifact={}", self.running.0.join(":"))];
         write_project("", place.path())?;
         let answered = watched(&mut |_| (), |watch, _| maven(watch, &arguments, place.path()))?;
         let text = answered.ok().and_then(|()| fs::read_to_string(place.path().join("effective.xml")).ok());
-        Ok(optional_dependencies(&text.unwrap_or_default()).iter().map(|found| found.element(true)).collect())
+        Ok(optional_dependencies(&text.unwrap_or_default(), with_tests)
+            .iter()
+            .map(|found| found.element(true))
+            .collect())
     }
 }
 
@@ -139,14 +154,15 @@ impl Upstream for Sources {
     }
 }
 
-/// The dependencies in a POM that its users don't inherit, apart from those of tests.
-fn optional_dependencies(pom: &str) -> Vec<Coordinates> {
+/// The dependencies in a POM that its users don't inherit. The launcher has its own version of `JUnit`.
+fn optional_dependencies(pom: &str, with_tests: bool) -> Vec<Coordinates> {
     let Ok(document) = roxmltree::Document::parse(pom) else { return Vec::new() };
     let lists = document.root_element().children().filter(|node| node.has_tag_name("dependencies"));
     let read = |dependency: roxmltree::Node<'_, '_>| {
         let value = |name| dependency.children().find(|node| node.has_tag_name(name))?.text();
         let is_wanted = match value("scope") {
             None | Some("compile") => value("optional") == Some("true"),
+            Some("test") => with_tests && !value("groupId")?.contains("junit"),
             Some(scope) => scope == "provided",
         };
         let classifier = value("classifier").map(|name| format!(":jar:{name}")).unwrap_or_default();
@@ -172,10 +188,9 @@ mod tests {
         let all = all.map(|(name, more)| {
             format!("<dependency><groupId>g</groupId><artifactId>{name}</artifactId><version>1</version>{more}</dependency>")
         });
-        let found = optional_dependencies(&format!(
-            "<project xmlns='x'><dependencies>{}</dependencies></project>",
-            all.concat()
-        ));
+        let pom = format!("<project xmlns='x'><dependencies>{}</dependencies></project>", all.concat());
+        assert_eq!(optional_dependencies(&pom, true).len(), 3);
+        let found = optional_dependencies(&pom, false);
         assert_eq!(
             found.iter().map(ToString::to_string).collect::<Vec<_>>(),
             ["g:optional:1", "g:provided:1"]

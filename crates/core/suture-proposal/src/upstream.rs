@@ -1,0 +1,74 @@
+//! The results of the tests that come with a fix, on the source before and after its port.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use suture_text::page::listed;
+
+/// The result of one test on one version of the source.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", tag = "state", content = "why")]
+pub enum TestOutcome {
+    /// It has passed.
+    Passed,
+    /// It has failed twice in a row.
+    Failed,
+    /// It has no result, for this reason.
+    NotRun(String),
+}
+
+/// A test that a fix adds or changes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpstreamTest {
+    /// Its package or class, and its name.
+    pub name: String,
+    /// Its result on the running version.
+    pub before: TestOutcome,
+    /// Its result with all fixes of the patch.
+    pub after: TestOutcome,
+}
+
+/// The tests of each ported fix, by the id of its vulnerability.
+pub type UpstreamTests = BTreeMap<String, Vec<UpstreamTest>>;
+
+impl UpstreamTest {
+    /// Whether it fails before the port and passes after it.
+    pub fn is_evidence(&self) -> bool {
+        (&self.before, &self.after) == (&TestOutcome::Failed, &TestOutcome::Passed)
+    }
+
+    /// Whether it passes before the port and fails after it.
+    pub fn is_regression(&self) -> bool {
+        (&self.before, &self.after) == (&TestOutcome::Passed, &TestOutcome::Failed)
+    }
+
+    fn result(&self) -> String {
+        use TestOutcome::{Failed, NotRun, Passed};
+        match (&self.before, &self.after) {
+            (Failed, Passed) => "failed before the port and passed after it".to_owned(),
+            (Passed, Failed) => "passed before the port and FAILED after it".to_owned(),
+            (Passed, Passed) => "passed before and after the port, which is no evidence".to_owned(),
+            (Failed, Failed) => "FAILED before and after the port, which is no evidence".to_owned(),
+            (_, NotRun(why)) => format!("gave no result after the port, and so no evidence: {why}"),
+            (NotRun(why), Passed) => {
+                format!("passed after the port, but gave no result before it, and so no evidence: {why}")
+            }
+            (NotRun(why), Failed) => format!("FAILED after the port, and gave no result before it: {why}"),
+        }
+    }
+}
+
+/// One sentence for each result that the tests of a fix have, with the evidence first.
+pub fn sentences(id: &str, tests: &[UpstreamTest]) -> Vec<String> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for test in tests {
+        groups.entry((!test.is_evidence(), test.result())).or_default().push(test.name.clone());
+    }
+    if groups.is_empty() {
+        return vec![format!("{id}: no upstream test was found for the fix")];
+    }
+    groups
+        .iter()
+        .map(|((_, result), names)| format!("{id}: upstream's {} {result}", listed(names, 6)))
+        .collect()
+}

@@ -1,0 +1,153 @@
+//! Compiles the test class that a commit changes against a jar, and runs its changed methods with `JUnit`'s launcher.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use suture_advisory::recipe::is_inner_path;
+use suture_classes::jar::Jar;
+
+use super::javac::{Compiler, copy_libraries, first_error};
+use super::sources::write;
+use crate::error::BuildError;
+use crate::package::watched;
+use crate::ports::changes::TestFile;
+use crate::ports::commits::java_tests;
+use crate::ports::testing::{self, Outcomes, Test, not_run};
+use crate::sandbox::{Mount, files};
+use crate::wrappers::quoted;
+
+/// It has the engines for `JUnit` 3 to 5, and runs on Java 8.
+pub(super) const LAUNCHER: &str = "org.junit.platform:junit-platform-console-standalone:1.13.4";
+const QUICK_START: &str = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData";
+
+/// The name of the class in a file.
+fn class(file: &Path) -> Option<String> {
+    let inner = file.strip_prefix(java_tests(file)?.join("java")).ok()?.with_extension("");
+    Some(inner.to_str()?.replace('/', "."))
+}
+
+/// The lines of each test method, from its annotations to the brace with its own indentation.
+fn methods(text: &str) -> BTreeMap<&str, Vec<&str>> {
+    let (mut all, mut lines, mut annotations) = (BTreeMap::new(), text.lines(), Vec::new());
+    while let Some(line) = lines.next() {
+        let code = line.trim();
+        annotations.extend(code.starts_with('@').then_some(code));
+        let head = code.split_once("void ").and_then(|(_, rest)| rest.split_once('('));
+        let Some((name, _)) = head.filter(|(name, _)| name.chars().all(|c| c.is_alphanumeric() || c == '_'))
+        else {
+            continue;
+        };
+        let (end, mut method) = (
+            format!("{}}}", &line[..line.len() - line.trim_start().len()]),
+            std::mem::take(&mut annotations),
+        );
+        let is_test = name.starts_with("test") || method.iter().any(|annotation| annotation.contains("Test"));
+        method.push(code);
+        if !code.ends_with(['}', ';']) {
+            method.extend(lines.by_ref().take_while(|line| line.trim_end() != end).map(str::trim));
+        }
+        all.extend(is_test.then_some((name, method)));
+    }
+    all
+}
+
+/// The tests that these files add, and then those that they alter.
+pub(super) fn changed_tests(change: usize, files: &[TestFile]) -> Vec<Test> {
+    let (mut all, mut seen) = (BTreeSet::new(), BTreeSet::new());
+    for (suite, file) in files.iter().filter_map(|file| Some((class(&file.path)?, file))) {
+        let texts = file.texts();
+        let [old, new] = texts.each_ref().map(|text| methods(text));
+        for (name, _) in new.iter().filter(|(name, lines)| old.get(*name) != Some(*lines)) {
+            all.insert((
+                old.contains_key(name),
+                Test { suite: suite.clone(), name: (*name).to_owned(), change },
+            ));
+        }
+    }
+    all.into_iter().map(|(_, test)| test).filter(|test| seen.insert(test.clone())).collect()
+}
+
+/// Runs tests of one class, each as the last of its `files` has it. `jar` lies beside the libraries of the tests.
+pub(super) fn run(
+    compiler: &Compiler,
+    jar: &Path,
+    tests: &[(&Test, &[TestFile])],
+    deadline: Instant,
+) -> Result<Outcomes, BuildError> {
+    let (mut versions, mut outcomes) = (BTreeMap::<_, BTreeSet<_>>::new(), Outcomes::new());
+    for (test, files) in tests {
+        if let Some(file) = files.iter().rfind(|file| class(&file.path).as_ref() == Some(&test.suite)) {
+            versions.entry((&test.suite, file)).or_default().insert(test.name.as_str());
+        }
+    }
+    for ((class, file), names) in versions {
+        outcomes.extend(watched(&mut |_| (), |watch, _| {
+            let failed = || BuildError::doing("running the tests");
+            let scratch = tempfile::tempdir().map_err(failed())?;
+            let (work, mut sandbox) = (scratch.path().join("work"), compiler.sandbox());
+            let (root, libraries) = lay_out(file, jar, &work).map_err(failed())?;
+            testing::provide(&mut sandbox, &work).map_err(failed())?;
+            sandbox.mount("/tmp/classes", Mount::Writable(files::writable(scratch.path().join("classes")).map_err(failed())?));
+            sandbox.set("CLASSPATH", format!("/tmp/classes:{}:{}", root.join("resources").display(), libraries.replace("../", "/tmp/work/")));
+            let script = format!(
+                "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {} {}",
+                QUICK_START.replace(' ', " -J"),
+                quoted(&root.join("java")),
+                quoted(&Path::new("/tmp/work/source").join(&file.path))
+            );
+            let built = testing::compile(watch, (&sandbox, &script), deadline).map_err(failed())?;
+            let outcome = |name: &&str| {
+                if let Err(output) = &built {
+                    let (_, said) = first_error(&output.replace(&format!("{}/java/", root.display()), ""), "");
+                    return Ok(((*name).to_owned(), not_run(&format!("it doesn't compile: {said}"))));
+                }
+                let script = format!(
+                    "cd /var/tmp && \"${{JAVAC%c}}\" {QUICK_START} -ea org.junit.platform.console.ConsoleLauncher execute \
+                     --disable-banner --details=summary --select-class={} --include-methodname={}",
+                    quoted(class.as_ref()),
+                    quoted(format!(".*#{name}").as_ref())
+                );
+                let has_run = |said: &str| said.contains(" tests successful") && !said.contains(" 0 tests successful");
+                Ok(((*name).to_owned(), testing::outcome(watch, (&sandbox, &script), deadline, &has_run)?))
+            };
+            names.iter().map(outcome).collect::<io::Result<Outcomes>>().map_err(failed())
+        })?);
+    }
+    Ok(outcomes)
+}
+
+/// Fills `work`. Returns the directory of the tests as the sandbox sees it, and the class path of the jars.
+fn lay_out(file: &TestFile, jar: &Path, work: &Path) -> io::Result<(PathBuf, String)> {
+    files::directory(suture_os::files::directory_of(work), 0o700)?;
+    let (source, root) = (work.join("source"), java_tests(&file.path).unwrap_or(Path::new("")));
+    if let Some(archive) = file.archive.as_deref() {
+        let archive = Jar::open(archive, archive.len() as u64).map_err(io::Error::other)?;
+        for name in archive.names().filter(|name| is_inner_path(name) && Path::new(name).starts_with(root)) {
+            write(&source.join(name), &archive.read(name).map_err(io::Error::other)?)?;
+        }
+    }
+    write(&source.join(&file.path), file.sides[1].as_deref().unwrap_or_default())?;
+    Ok((Path::new("/tmp/work/source").join(root), copy_libraries(jar, work)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_new_and_changed_test_methods_count() {
+        let text = |limit: u8, more: &str| {
+            let text = format!(
+                "class T {{\n  @Test(timeout = {limit})\n  void slow() {{\n    if (a) {{\n    }}\n  }}\n  \
+                 void helper() {{ b({limit}); }}\n  @Test void same() {{ }}\n{more}}}\n"
+            );
+            Some(text.into_bytes().into())
+        };
+        let sides = [text(1, ""), text(2, "  public void testNew() throws Exception {\n    c();\n  }\n")];
+        let tests = changed_tests(0, &[TestFile::new(("core/src/test/java/org/T.java".into(), sides))]);
+        let names: Vec<_> = tests.iter().map(|test| format!("{}.{}", test.suite, test.name)).collect();
+        assert_eq!(names, ["org.T.testNew", "org.T.slow"]);
+    }
+}
