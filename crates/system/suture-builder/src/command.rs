@@ -3,15 +3,11 @@
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ExitStatus, Stdio};
-use std::sync::mpsc;
+use std::process::Stdio;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
-
 use crate::error::BuildError;
-use crate::interrupt::Watch;
+use crate::interrupt::{Watch, wait};
 use crate::scratch::Scratch;
 
 /// An untrusted build must not block the builder for ever.
@@ -52,21 +48,6 @@ pub(crate) fn run(
         last_lines,
         log,
         left_out: scratch.left_out().to_vec(),
-    })
-}
-
-/// Waits for the leader of a process group. After `timeout` it kills the group and returns `None`.
-pub(crate) fn wait(mut child: Child, timeout: Duration) -> io::Result<Option<ExitStatus>> {
-    let group = Pid::from_raw(child.id().cast_signed());
-    let (send, ended) = mpsc::channel();
-    std::thread::scope(|scope| {
-        scope.spawn(move || send.send(child.wait()));
-        let status = ended.recv_timeout(timeout).ok();
-        if status.is_none() {
-            // It may have just ended by itself.
-            let _ = killpg(group, Signal::SIGKILL);
-        }
-        status.transpose()
     })
 }
 

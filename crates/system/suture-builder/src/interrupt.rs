@@ -6,10 +6,11 @@
 
 use std::io;
 use std::os::unix::process::CommandExt as _;
-use std::process::{Child, Command};
+use std::process::{Child, Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
@@ -97,6 +98,21 @@ impl Drop for Watch {
             let _ = thread.join();
         }
     }
+}
+
+/// Waits for the leader of a process group. After `timeout` it kills the group and returns `None`.
+pub(crate) fn wait(mut child: Child, timeout: Duration) -> io::Result<Option<ExitStatus>> {
+    let group = Pid::from_raw(child.id().cast_signed());
+    let (send, ended) = mpsc::channel();
+    std::thread::scope(|scope| {
+        scope.spawn(move || send.send(child.wait()));
+        let status = ended.recv_timeout(timeout).ok();
+        if status.is_none() {
+            // It may have just ended by itself.
+            let _ = killpg(group, Signal::SIGKILL);
+        }
+        status.transpose()
+    })
 }
 
 fn lock(state: &Mutex<SignalState>) -> MutexGuard<'_, SignalState> {

@@ -8,9 +8,9 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::command::{last_lines, wait};
+use crate::command::last_lines;
 use crate::error::{BuildError, PackageError};
-use crate::interrupt::Watch;
+use crate::interrupt::{Watch, wait};
 use crate::sandbox::{self, Mount, Sandbox, files};
 use crate::tree;
 

@@ -11,9 +11,8 @@ use suture_proposal::upstream::{TestOutcome, UpstreamTest};
 use suture_text::page::{clean, counted};
 
 use super::Ports;
-use crate::command;
 use crate::error::BuildError;
-use crate::interrupt::Watch;
+use crate::interrupt::{Watch, wait};
 use crate::sandbox::{Mount, Sandbox, files};
 
 /// A release may change hundreds of tests.
@@ -185,7 +184,7 @@ fn output(
 ) -> io::Result<(Option<bool>, String)> {
     let (mut log, mut shell, mut bytes) = (tempfile::tempfile()?, sandbox.shell(script)?, Vec::new());
     shell.stdout(log.try_clone()?).stderr(log.try_clone()?);
-    let status = watch.run(&mut shell, |child| command::wait(child, limit))?;
+    let status = watch.run(&mut shell, |child| wait(child, limit))?;
     watch.check()?;
     log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(OUTPUT_BYTES_MAX)))?;
     log.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes)?;
