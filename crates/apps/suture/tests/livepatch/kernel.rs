@@ -93,7 +93,7 @@ fn diagnosis_in_container(target: &Target, setup: &str) -> String {
     let mut command = Command::new("unshare");
     command.args(["--cgroup", "--mount", "sh", "-c", &script, env!("CARGO_BIN_EXE_suture")]);
     let text = String::from_utf8(command.output().unwrap().stdout).unwrap();
-    Vec::from_iter(text.split_whitespace()).join(" ")
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
