@@ -86,13 +86,17 @@ impl Drop for Group {
     }
 }
 
-/// What `doctor` says in a container that shares only the pids, and has run `setup`.
-fn diagnosis_in_container(target: &Target, setup: &str) -> String {
-    let script =
-        format!("mount -t tmpfs tmpfs /sys/fs/cgroup && {setup} && exec \"$0\" doctor {}", target.pid());
+/// What `doctor` says in a container that shares only the pids with its machine, and has run `setup`.
+/// The process joins `group`, in whose directory `prepare` then runs. The machine is a pid namespace.
+fn diagnosis_in_container(group: &Group, prepare: &str, setup: &str) -> String {
+    let script = format!(
+        "sleep infinity & until grep -q sleep /proc/$!/comm; do :; done
+         echo $! > cgroup.procs && {prepare} &&
+         unshare --cgroup --mount sh -c 'mount -t tmpfs tmpfs /sys/fs/cgroup && {setup} && exec \"$0\" doctor $1' \"$0\" $!"
+    );
     let mut command = Command::new("unshare");
-    command.args(["--cgroup", "--mount", "sh", "-c", &script, env!("CARGO_BIN_EXE_suture")]);
-    let text = String::from_utf8(command.output().unwrap().stdout).unwrap();
+    command.args(["--pid", "--fork", "--mount-proc", "sh", "-c", &script, env!("CARGO_BIN_EXE_suture")]);
+    let text = String::from_utf8(command.current_dir(&group.0).output().unwrap().stdout).unwrap();
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -110,7 +114,8 @@ fn a_frozen_process_is_refused_until_it_is_thawed() {
     until("the frost", is_frozen);
     refused(&pair.operate(&["apply"], &target, &[]), "frozen", &["paused"]);
     assert!(pair.ps(&target)["why"].as_str().unwrap().contains("frozen"));
-    let diagnosis = diagnosis_in_container(&target, "true");
+    let diagnosis =
+        diagnosis_in_container(&group, "until grep -q 'frozen 1' cgroup.events; do :; done", "true");
     assert!(diagnosis.contains("frozen"), "{diagnosis}");
     group.set("cgroup.freeze", "0");
     until("the thaw", || !is_frozen());
@@ -145,10 +150,6 @@ fn a_process_whose_group_has_no_memory_left_is_refused_and_lives() {
     let process = pair.ps(&target);
     assert_eq!(process["patchable"], false, "{process}");
     assert!(process["why"].as_str().unwrap().contains("control group"), "{process}");
-    for (setup, expected) in [("true", "bytes left"), ("mount -t tmpfs tmpfs /proc/1", "is unknown")] {
-        let diagnosis = diagnosis_in_container(&target, setup);
-        assert!(diagnosis.contains(expected), "{diagnosis}");
-    }
     assert_eq!((maps(), target.ask("6")), (before, "6".to_owned()));
 
     let more: u64 = group.get(usage).parse().unwrap();
@@ -163,6 +164,11 @@ fn a_process_whose_group_has_no_memory_left_is_refused_and_lives() {
         assert_eq!(target.ask("6"), answer);
     }
     drop(target);
+
+    for (setup, expected) in [("true", "bytes left"), ("mount -t tmpfs tmpfs /proc/1", "is unknown")] {
+        let diagnosis = diagnosis_in_container(&group, &format!("echo 1000000 > {limit}"), setup);
+        assert!(diagnosis.contains(expected), "{diagnosis}");
+    }
 }
 
 /// A worker that the kernel has made for an `io_uring` runs no code of the program, and what it
