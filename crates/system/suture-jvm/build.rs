@@ -28,7 +28,9 @@ fn main() {
             .arg(source);
         assert!(rustc.status().expect("rustc runs").success(), "{name} can't be compiled");
     };
-    compile("suture_classfile", &Path::new(CLASS_FILES).join("lib.rs"), "--crate-type=rlib");
+    // The link below uses only bitcode, so no machine code is made here.
+    let bitcode = "--crate-type=rlib -Clinker-plugin-lto";
+    compile("suture_classfile", &Path::new(CLASS_FILES).join("lib.rs"), bitcode);
     let library = "--crate-type=cdylib --extern=suture_classfile -Clto -Cstrip=symbols -Clink-arg=-nostdlib";
     compile("agent", Path::new("agent/lib.rs"), library);
 }
