@@ -5,7 +5,8 @@ old=2.1.12-stable-8 cve=CVE-2026-63379
 
 up_to_date() {
   machines start solo
-  types root@solo 'systemctl is-active memcached nginx redis-server ssh cron rsyslog unattended-upgrades | uniq -c' 0 '7 active'
+  types root@solo 'systemctl is-active memcached nginx redis-server ssh cron rsyslog unattended-upgrades postgresql tomcat10 | uniq -c' 0 '9 active'
+  soon answers solo 8080 'GET / HTTP/1.0\r\n\r\n' 'It works'
   types ann@solo 'sudo suture fix --dry-run' 0
 }
 
@@ -31,4 +32,4 @@ life_cycle() {
   types ann@solo 'sudo suture fix --dry-run' 0
 }
 
-machines make memcached nginx redis-server openssh-server cron rsyslog unattended-upgrades python3-gi jq
+machines make memcached nginx redis-server openssh-server cron rsyslog unattended-upgrades python3-gi jq postgresql tomcat10

@@ -20,13 +20,15 @@ const NAMES_MAX: usize = 500_000;
 /// The JVM may unload a class while it is read.
 const ATTEMPTS: usize = 3;
 /// The beginnings of arrays, of the runtime's classes, and of compiled JSPs. Libraries use `javax` and `com.sun` too.
-const NOT_OF_JARS: &str = "[ java/ jdk/ sun/ org/ietf/ org/jcp/ org/w3c/ org/xml/ org/apache/jsp/ \
+const NOT_OF_JARS: &str = "[ java/ jdk/ sun/ netscape/ org/ietf/ org/jcp/ org/w3c/ org/xml/ org/apache/jsp/ \
     javax/accessibility/ javax/annotation/processing/ javax/crypto/ javax/imageio/ javax/lang/ javax/management/ \
     javax/naming/ javax/net/ javax/print/ javax/rmi/ javax/script/ javax/security/ javax/smartcardio/ javax/sound/ \
     javax/sql/ javax/swing/ javax/tools/ javax/transaction/xa/ javax/xml/ com/sun/accessibility/ com/sun/beans/ \
     com/sun/crypto/ com/sun/imageio/ com/sun/jarsigner/ com/sun/java/ com/sun/jdi/ com/sun/jmx/ com/sun/jndi/ \
     com/sun/management/ com/sun/media/ com/sun/naming/ com/sun/net/ com/sun/nio/ com/sun/org/ com/sun/proxy/ \
     com/sun/rowset/ com/sun/security/ com/sun/source/ com/sun/tools/";
+/// The beginnings of the runtime's other classes. They count only in the boot loader, which never closes a jar.
+const OF_BOOT_LOADER: [&str; 5] = ["javax/", "com/sun/", "com/oracle/", "com/azul/", "org/omg/"];
 /// Parts of the names of proxies, lambdas and hidden classes.
 const GENERATED: [&str; 4] = ["$$", "$Proxy", "$ByteBuddy$", "+0x"];
 /// Only the boot loader has this class. It may load the jar of an agent beside another loader.
@@ -190,7 +192,9 @@ fn unaccounted<'l>(loaded: &'l Loaded, boot: u64, jars: &[String]) -> BTreeSet<&
     for (loader, classes) in loaded {
         // Frameworks and live patches add classes to the packages of a loader's jars.
         let has_jar = *loader == boot || classes.iter().any(|class| !sources[&**class].is_empty());
-        for class in classes {
+        let is_of_runtime =
+            |class: &str| *loader == boot && OF_BOOT_LOADER.iter().any(|start| class.starts_with(start));
+        for class in classes.iter().filter(|class| !is_of_runtime(class)) {
             let jars = &sources[&**class];
             if jars.is_empty() && !(has_jar && packages.contains(package(class))) {
                 found.insert(package(class));
@@ -240,9 +244,31 @@ mod tests {
 
     use super::*;
 
+    /// It loads a class of each package of the runtime, and a plugin whose loader it closes later.
     const HOST: &str = r#"import java.net.*;
+        import java.nio.file.*;
+        import java.util.*;
         public class Host {
+          static Set<Path> packages = new HashSet<>();
+          static void load(Path root) throws Exception {
+            for (Path file : (Iterable<Path>) Files.walk(root)::iterator) {
+              String name = root.relativize(file).toString().replace('/', '.');
+              if (name.endsWith(".class") && !packages.contains(file.getParent())) {
+                try {
+                  Class.forName(name.replace(".class", ""), false, Host.class.getClassLoader());
+                  packages.add(file.getParent());
+                } catch (ClassNotFoundException | LinkageError absent) {}
+              }
+            }
+          }
           public static void main(String[] arguments) throws Exception {
+            Path jar = Paths.get(System.getProperty("java.home"), "lib/rt.jar");
+            if (Files.exists(jar)) {
+              try (FileSystem files = FileSystems.newFileSystem(jar, (ClassLoader) null)) { load(files.getPath("/")); }
+            } else {
+              for (Path module : Files.newDirectoryStream(Paths.get(URI.create("jrt:/java.base")).getParent())) load(module);
+            }
+            if (packages.size() < 500) throw new AssertionError(packages);
             URLClassLoader loader = new URLClassLoader(new URL[] {new URL("file:plugin.jar")});
             Object plugin = loader.loadClass("com.sun.mail.Plugin");
             for (int step = 0; step < 2; step++) {
@@ -255,28 +281,33 @@ mod tests {
         }"#;
 
     #[test]
-    fn a_closed_jar_is_found_in_java_8() {
-        let (directory, java) =
-            (tempfile::tempdir().unwrap(), suture_test_support::foreign("conda", &["openjdk=8"]));
+    fn only_a_closed_jar_is_found_beside_the_runtime() {
+        let (directory, java_8) =
+            (tempfile::tempdir().unwrap(), suture_test_support::foreign("conda", &["openjdk=8"]).join("bin"));
         std::fs::write(directory.path().join("Host.java"), HOST).unwrap();
         std::fs::write(directory.path().join("Plugin.java"), "package com.sun.mail; class Plugin {}")
             .unwrap();
-        let script = r#""$0/javac" -J-XX:TieredStopAtLevel=1 -d . *.java; "$0/jar" cf plugin.jar com; rm -r com; exec "$0/java" Host"#;
+        let script =
+            r#""$0/javac" -J-XX:TieredStopAtLevel=1 -d . *.java; "$0/jar" cf plugin.jar com; rm -r com"#;
         let mut shell = Command::new("sh");
-        shell.args(["-ec", script]).arg(java.join("bin")).current_dir(&directory);
-        let mut host = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let found = [(); 2].map(|()| {
-            host.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
-            let jvm = Jvm::of(host.id().cast_signed()).unwrap();
-            let mapping = jvm.maps.lines().find(|line| line.ends_with("/libjvm.so")).unwrap();
-            let bias = u64::from_str_radix(mapping.split_once('-').unwrap().0, 16).unwrap();
-            let library = File::open(&mapping[mapping.find('/').unwrap()..]).unwrap();
-            let packages = jvm.packages_without_source(library, bias).unwrap();
-            io::Write::write_all(host.stdin.as_mut().unwrap(), b"\n").unwrap();
-            Vec::from_iter(packages).join(" ")
-        });
-        assert!(host.wait().unwrap().success());
-        assert_eq!(found, ["", "com/sun/mail"]);
+        assert!(shell.args(["-ec", script]).arg(&java_8).current_dir(&directory).status().unwrap().success());
+        for java in [java_8.join("java"), "java".into()] {
+            let mut command = Command::new(&java);
+            command.args(["-XX:TieredStopAtLevel=1", "Host"]).current_dir(&directory);
+            let mut host = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            let found = [(); 2].map(|()| {
+                host.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+                let jvm = Jvm::of(host.id().cast_signed()).unwrap();
+                let mapping = jvm.maps.lines().find(|line| line.ends_with("/libjvm.so")).unwrap();
+                let bias = u64::from_str_radix(mapping.split_once('-').unwrap().0, 16).unwrap();
+                let library = File::open(&mapping[mapping.find('/').unwrap()..]).unwrap();
+                let packages = jvm.packages_without_source(library, bias).unwrap();
+                io::Write::write_all(host.stdin.as_mut().unwrap(), b"\n").unwrap();
+                Vec::from_iter(packages).join(" ")
+            });
+            assert!(host.wait().unwrap().success());
+            assert_eq!(found, ["", "com/sun/mail"], "{}", java.display());
+        }
     }
 
     #[test]
@@ -290,6 +321,7 @@ mod tests {
             ("|a/A b/B|b/C", "a/A; b/B;b/C;", "b"),
             ("|a/A|b/B|b/B", "a/A; b/B; b/B;", ""),
             ("a/A|a/B", "a/A;a/B;", ""),
+            ("com/sun/a/A b/B|com/sun/c/C", "", "b com/sun/c"),
         ] {
             let classes =
                 loaders.split('|').map(|names| names.split_whitespace().map(str::to_owned).collect());
