@@ -75,7 +75,7 @@ fn new_code_that_would_misread_live_objects_is_refused() {
     ] {
         assert_eq!(codes(&pair(kind).try_diff(&[])), [refusal], "{kind}");
     }
-    for (kind, exit, answer) in [("FLAG", 6, "50"), ("CLAMP", 0, "42")] {
+    for (kind, exit, answer) in [("FLAG", 6, "50"), ("CLAMP", 0, "42"), ("STATUS", 0, "200")] {
         let pair = pair(kind);
         pair.diff();
         let mut target = pair.start();

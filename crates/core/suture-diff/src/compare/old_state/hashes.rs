@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::Mnemonic;
+use iced_x86::{FlowControl, Instruction, Mnemonic};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::callbacks;
@@ -34,7 +34,10 @@ pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
     let name = program.name(function).to_lowercase();
     let is_named =
         name.split(['(', '<']).any(|path| path.rsplit("::").next().is_some_and(|own| own.contains("hash")));
+    // A compiler also multiplies to test a remainder. The result is then chosen by a comparison.
+    let chooses = |one: &Instruction| one.rflags_read() != 0 && one.flow_control() == FlowControl::Next;
     let mixes = graph.calls.is_empty()
+        && !graph.code.iter().any(chooses)
         && graph
             .code
             .iter()

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use iced_x86::Code;
+use iced_x86::{Code, Instruction};
 use suture_elf::debug::{Aggregate, DebugError, DebugInfo, EntryId, MemberPosition, Shape};
 
 use super::graph::Site;
@@ -38,11 +38,22 @@ pub(super) fn early_calls(phases: &Phases<'_, '_>, function: EntityId) -> Vec<(E
     let early = calls.take(CALLS_MAX).filter_map(|(call, offset)| {
         phases.of(call.caller, Paths::All)?;
         let site = program.graph(call.caller).at(call.address)?;
-        phases.at(call.caller, site, Paths::All)?;
+        phases.at(call.caller, site, Paths::All).filter(|_| !drops(program, call.caller, site, offset))?;
         let method = Method { program, debug, function, offset };
         method.is_known_to(call.caller).unwrap_or(true).then_some((call.caller, site))
     });
     early.collect()
+}
+
+/// Whether a call drops a `dyn` value of Rust. Its table begins with that function, or with null if there is none.
+fn drops(program: &Program<'_, '_>, caller: EntityId, site: Site, offset: u64) -> bool {
+    let code = &program.graph(caller).code;
+    let tests_pointer = |one: &Instruction| {
+        one.code() == Code::Test_rm64_r64 && one.op1_register() == code[site].op0_register()
+    };
+    program.side.has_rust
+        && offset == 0
+        && code[site.saturating_sub(LOAD_DISTANCE)..site].iter().any(tests_pointer)
 }
 
 /// The one of the `offsets` from which a caller loads a pointer just before it calls a function.
