@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 . scripts/short-way/stock.bash
 
-unit=memcached port=11211 nodes=4 cve=CVE-2099-0001 parts=(machine start_scripts container library team proposal people next_update)
+unit=memcached port=11211 nodes=4 cve=CVE-2099-0001 parts=(machine start_scripts container library team proposal people next_update departure)
 publish() { machines publish memcached "$1" proto_text.c "s|\"VERSION |&fix$1 |"; }
 is_up() { answers "$1" $port 'version\r\nquit\r\n' VERSION; }
 has_fix() { answers "$1" $port 'version\r\nquit\r\n' "fix$2"; }

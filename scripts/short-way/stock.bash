@@ -91,6 +91,15 @@ next_update() {
   types root@office 'suture builder --once' 0 'No new security update'
 }
 
+departure() {
+  types ann@node1 'sudo suture leave' 2 --yes
+  types ann@node1 'systemctl is-active suture-agent && sudo suture leave --yes' 0 'retired'
+  types root@node1 'systemctl list-unit-files suture\*' 1 '0 unit files'
+  types root@node1 'test ! -e /etc/suture/agent.toml && test ! -e /var/lib/suture/agent' 0
+  is_up node1 || fail 'the daemon has ended'
+  joins 1
+}
+
 # No cache has this update. The plain build runs on all CPUs, and without the package's tests.
 timing() {
   local proposal
