@@ -31,16 +31,16 @@ bench-fleet: setup ## a server with up to 5,000 simulated agents (five minutes);
 	@target=$${CARGO_TARGET_DIR:-target}; $$target/release/suture-bench --suture $$target/release/suture fleet --directory $$target $(PARTS)
 
 bench-groups: setup ## etcd, CometBFT and ZooKeeper under load, patched live and by rolling restart; table, and plot in demo/out (five minutes after the builds)
-	@demo/run --etcd-module beside-restart
-	@demo/run --cometbft beside-restart
-	@demo/run --zookeeper beside-restart
+	@PROFILE=release demo/run --etcd-module beside-restart
+	@PROFILE=release demo/run --cometbft beside-restart
+	@PROFILE=release demo/run --zookeeper beside-restart
 
 bench-chain: setup ## seven validators under load, patched live and by rolling restart; plot in demo/out (five minutes; the first time six more)
 	@programs=$$(PROFILE=release demo/build-chain --optimised frame-length); \
 	  $(CHAIN) TMPDIR=/dev/shm CHAIN_PROGRAMS=$$programs $(CARGO) run --quiet --locked --release --bin bench-chain -- $(CURDIR)/demo/out
 
 releases: ## counts what `suture fix` closes in released daemons (two hours; needs root); ONLY="etcd kafka"
-	@programs=$$(scripts/build suture); benches/releases $$programs/suture $(CACHE)/releases $(ONLY)
+	@programs=$$(PROFILE=release scripts/build suture); benches/releases $$programs/suture $(CACHE)/releases $(ONLY)
 
 packages: ## tries twenty daemons of the distribution: can they be patched as shipped, does their last security fix go live (hours)
 	$(CARGO) build --quiet --release --package suture --package suture-bench
