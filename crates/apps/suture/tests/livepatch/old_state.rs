@@ -71,6 +71,7 @@ fn new_code_that_would_misread_live_objects_is_refused() {
         ("RELOADED", "init-changed limits"),
         ("ROLES", "type-layout-changed log_in"),
         ("HASH", "type-layout-changed place"),
+        ("SIGNED", "type-layout-changed place"),
         ("MOVED", "initialiser-changed roles"),
     ] {
         assert_eq!(codes(&pair(kind).try_diff(&[])), [refusal], "{kind}");

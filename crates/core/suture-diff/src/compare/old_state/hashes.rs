@@ -34,16 +34,19 @@ pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
     let name = program.name(function).to_lowercase();
     let is_named =
         name.split(['(', '<']).any(|path| path.rsplit("::").next().is_some_and(|own| own.contains("hash")));
-    // A compiler also multiplies to test a remainder. The result is then chosen by a comparison.
-    let chooses = |one: &Instruction| one.rflags_read() != 0 && one.flow_control() == FlowControl::Next;
     let mixes = graph.calls.is_empty()
-        && !graph.code.iter().any(chooses)
         && graph
             .code
             .iter()
             .any(|one| matches!(one.mnemonic(), Mnemonic::Imul | Mnemonic::Rol | Mnemonic::Crc32));
+    // A compiler also multiplies to test a remainder. A result that such a test chooses may select a counter.
+    let chooses = |one: &Instruction| one.rflags_read() != 0 && one.flow_control() == FlowControl::Next;
+    let may_be_status = graph.code.iter().any(chooses);
+    let is_in_table = |store: &Store| {
+        is_named || program.variable_behind(&store.base).is_some() && !(may_be_status && store.is_update())
+    };
     let is_hash = is_named && callbacks::is_callback(program, function)
-        || (is_named || mixes) && selects_place(program, function, is_named, 0);
+        || (is_named || mixes) && selects_place(program, function, &is_in_table, 0);
     is_hash.then(|| {
         data::refusal(
             RefusalCode::TypeLayoutChanged,
@@ -54,20 +57,25 @@ pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
     })
 }
 
-/// Whether the result of a function says where a caller stores an entry. `in_any` also counts tables outside variables.
-fn selects_place(program: &Program<'_, '_>, function: EntityId, in_any: bool, depth: u32) -> bool {
+/// Whether the result of a function says where a caller stores an entry.
+fn selects_place(
+    program: &Program<'_, '_>,
+    function: EntityId,
+    is_in_table: &dyn Fn(&Store) -> bool,
+    depth: u32,
+) -> bool {
     program.index().users(function).any(|caller| {
         let values = program.values(caller);
         program.graph(caller).calls_of(function).into_iter().map(Source::Result).any(|hash| {
             let is_entry = |store: &Store| {
                 (store.index.contains(&hash) || store.base.contains(&hash) && store.base.len() > 1)
                     && store.value != [Source::Number(0)]
-                    && (in_any || program.variable_behind(&store.base).is_some())
+                    && is_in_table(store)
             };
             values.stores.iter().any(is_entry)
                 || depth < CALLERS_MAX
                     && values.returned.contains(&hash)
-                    && selects_place(program, caller, in_any, depth + 1)
+                    && selects_place(program, caller, is_in_table, depth + 1)
         })
     })
 }
