@@ -10,9 +10,10 @@ mod order;
 mod start;
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use iced_x86::{Decoder, DecoderOptions, Mnemonic};
+use rustc_hash::FxHashMap;
 use suture_elf::debug::DebugInfo;
 use suture_elf::frames::Pointer;
 use suture_elf::{Import, Slot};
@@ -37,8 +38,8 @@ pub(crate) struct Same<'a, 'b, 'd> {
     pub(crate) debug: Debug<'a, 'd>,
     /// Symbols that the user says to ignore.
     pub(crate) ignored: &'a dyn Fn(&str) -> bool,
-    known: RefCell<HashMap<(u64, u64), bool>>,
-    copies: RefCell<HashMap<(EntityId, EntityId), bool>>,
+    known: RefCell<FxHashMap<(u64, u64), bool>>,
+    copies: RefCell<FxHashMap<(EntityId, EntityId), bool>>,
     /// The copies that are being compared. Their jump tables lead back into them.
     current: Cell<Option<(EntityId, EntityId)>>,
 }

@@ -6,8 +6,9 @@ mod labels;
 mod listed;
 mod symbols;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use suture_elf::frames::{FrameError, Frames};
 use suture_elf::relocations::kind;
 use suture_elf::{Build, Import, SymbolKind};
@@ -80,7 +81,7 @@ pub(crate) struct Side<'b, 'd> {
     /// For each symbol its entity.
     by_symbol: Vec<Option<EntityId>>,
     /// Fragments of each function that has any.
-    fragments: HashMap<EntityId, Vec<EntityId>>,
+    fragments: FxHashMap<EntityId, Vec<EntityId>>,
     /// Every address that code or data refers to and where no entity begins, ascending.
     referenced: Vec<u64>,
     /// The addresses that are referenced through a label, ascending. Their content has no owner.
@@ -109,7 +110,7 @@ impl<'b, 'd> Side<'b, 'd> {
             tls: symbols::tls_variables(build),
             frames: Frames::parse(build),
             by_symbol: vec![None; build.symbols().len()],
-            fragments: HashMap::new(),
+            fragments: FxHashMap::default(),
             referenced: Vec::new(),
             labelled: Vec::new(),
             listed: Vec::new(),
@@ -283,7 +284,7 @@ impl<'b, 'd> Side<'b, 'd> {
     }
 
     fn find_parents(&mut self) {
-        let functions: HashMap<(&str, Option<&str>), EntityId> = (0..)
+        let functions: FxHashMap<(&str, Option<&str>), EntityId> = (0..)
             .zip(&self.entities)
             .filter(|(_, entity)| entity.kind == EntityKind::Function)
             .flat_map(|(id, entity)| entity.names.iter().map(move |name| ((*name, entity.file), id)))

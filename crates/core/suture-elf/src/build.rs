@@ -26,6 +26,8 @@ pub struct Build<'d> {
     entry: u64,
     segments: Vec<Segment>,
     sections: Vec<Section<'d>>,
+    /// The address and the position of each section that takes addresses, ascending.
+    section_starts: Vec<(u64, usize)>,
     symbols: Vec<Symbol<'d>>,
     by_address: Vec<u32>,
     dynamic_symbols: Vec<Symbol<'d>>,
@@ -93,6 +95,7 @@ impl<'d> Build<'d> {
             entry: header.e_entry(ENDIAN),
             by_address: by_address(&symbols),
             offset_table: imports::offset_table(&symbols),
+            section_starts: section_starts(&sections),
             segments,
             sections,
             symbols,
@@ -149,10 +152,9 @@ impl<'d> Build<'d> {
 
     /// The loaded section in which `address` lies.
     pub fn section_at(&self, address: u64) -> Option<&Section<'d>> {
-        // `.tbss` takes no addresses, though its header claims some.
-        let takes_addresses =
-            |s: &&Section<'_>| s.is_loaded() && !(s.is_tls() && s.kind == elf::SHT_NOBITS.0);
-        self.sections.iter().filter(takes_addresses).find(|section| section.contains(address))
+        let after = self.section_starts.partition_point(|(start, _)| *start <= address);
+        let section = &self.sections[self.section_starts[after.checked_sub(1)?].1];
+        section.contains(address).then_some(section)
     }
 
     /// Content of the first section of that name, decompressed; empty if there is none. For
@@ -243,6 +245,8 @@ impl<'d> Build<'d> {
 
     /// The slot through which the PLT stub at `address` jumps.
     pub fn stub(&self, address: u64) -> Option<u64> {
+        // Most addresses are behind the last stub.
+        self.stubs.last_key_value().filter(|(last, _)| address <= **last)?;
         self.stubs.get(&address).copied()
     }
 
@@ -342,6 +346,16 @@ fn kind(
         elf::ET_DYN => Ok(BuildKind::SharedLibrary),
         other => Err(ElfError::NotLinked(other.0)),
     }
+}
+
+fn section_starts(sections: &[Section<'_>]) -> Vec<(u64, usize)> {
+    // `.tbss` takes no addresses, though its header claims some.
+    let takes_addresses =
+        |s: &Section<'_>| s.is_loaded() && s.size > 0 && !(s.is_tls() && s.kind == elf::SHT_NOBITS.0);
+    let loaded = sections.iter().enumerate().filter(|(_, section)| takes_addresses(section));
+    let mut starts: Vec<_> = loaded.map(|(at, section)| (section.address, at)).collect();
+    starts.sort_unstable();
+    starts
 }
 
 /// A static PIE has no interpreter; `DF_1_PIE` in its dynamic section tells it from a library.

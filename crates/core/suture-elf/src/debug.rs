@@ -31,11 +31,12 @@ mod used_types;
 mod variables;
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use definitions::Definitions;
 use names::TypeName;
+use rustc_hash::FxHashMap;
 use unit::Unit;
 
 pub use entry::EntryId;
@@ -68,10 +69,10 @@ pub struct DebugInfo<'s> {
     info_units: usize,
     /// Sorted by first address.
     ranges: Vec<UnitRange>,
-    signatures: HashMap<u64, EntryId>,
-    shapes: RefCell<HashMap<EntryId, Rc<Shape>>>,
-    names: RefCell<HashMap<EntryId, TypeName>>,
-    named: RefCell<HashMap<String, Rc<[EntryId]>>>,
+    signatures: FxHashMap<u64, EntryId>,
+    shapes: RefCell<FxHashMap<EntryId, Rc<Shape>>>,
+    names: RefCell<FxHashMap<EntryId, TypeName>>,
+    named: RefCell<FxHashMap<String, Rc<[EntryId]>>>,
     definitions: OnceCell<Result<Definitions, DebugError>>,
 }
 
@@ -97,7 +98,7 @@ impl<'s> DebugInfo<'s> {
             units: Vec::new(),
             info_units: 0,
             ranges: Vec::new(),
-            signatures: HashMap::new(),
+            signatures: FxHashMap::default(),
             shapes: RefCell::default(),
             names: RefCell::default(),
             named: RefCell::default(),

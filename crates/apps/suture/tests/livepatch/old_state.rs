@@ -68,6 +68,11 @@ fn new_code_that_would_misread_live_objects_is_refused() {
     for (kind, refusal) in [
         ("DIVISOR", "init-changed open_session"),
         ("BOUND", "init-changed open_session"),
+        ("HELPER", "init-changed open_session"),
+        ("UNIT", "type-layout-changed set_timeout"),
+        ("INLINED", "type-layout-changed insert"),
+        ("COUNTED", "type-layout-changed place"),
+        ("PASSED_ON", "initialiser-changed roles"),
         ("RELOADED", "init-changed limits"),
         ("ROLES", "type-layout-changed log_in"),
         ("HASH", "type-layout-changed place"),
@@ -122,6 +127,8 @@ fn a_suspended_coroutine_leaves_the_process_unprotected() {
         ("INDIRECT", 6, "old"),
         ("NAMED", 6, "old"),
         ("CONTEXTS", 6, "old"),
+        ("JUMPS", 6, "old"),
+        ("ON_HEAP", 6, "old"),
         ("ESCAPE", 0, "new"),
         ("ALIGNING", 0, "new"),
     ] {
@@ -173,4 +180,45 @@ fn the_code_before_the_last_await_of_main_is_startup_code() {
         target.ask("");
         assert_eq!(target.ask(""), answer);
     }
+}
+
+/// Applies a fix that lowers a limit. The process must count as protected exactly if it answers with the new one.
+fn reports_its_limit(pair: &Pair, is_kept: bool, kind: &str) {
+    pair.diff();
+    let mut target = pair.start();
+    target.ask("open");
+    assert_eq!(target.ask(""), "9000", "{kind}");
+    let (exit, limit) = if is_kept { (6, "9000") } else { (0, "100") };
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(exit), "{kind}");
+    assert_eq!(target.ask(""), limit, "{kind}");
+}
+
+#[test]
+fn an_old_default_is_found_wherever_it_is_kept() {
+    let kept =
+        ["CALLERS", "CALLEES", "FACTORY", "GREETED", "LIBRARY", "KERNEL", "POLLED", "VARIABLE", "CACHED"];
+    for kind in kept.into_iter().chain(["FREED", "ON_STACK"]) {
+        reports_its_limit(
+            &Pair::build("c/old_default.c", &format!("gcc -O2 -D{kind}")),
+            kept.contains(&kind),
+            kind,
+        );
+    }
+}
+
+#[test]
+fn an_old_default_is_found_in_a_spawned_task() {
+    for (more, is_kept) in [("", true), ("--cfg repeated", false)] {
+        let options = format!("-O -C codegen-units=1 --check-cfg cfg(repeated) {more}");
+        reports_its_limit(&Pair::build_rust("rust/task.rs", &options), is_kept, more);
+    }
+}
+
+#[test]
+fn new_code_never_gives_back_what_old_code_has_not_taken() {
+    let pair = |options| Pair::build("c/balance.c", &format!("gcc -O2 -D{options}"));
+    for kind in ["REFERENCE", "REFERENCE -O0", "ATOMIC", "CONNECTIONS", "TICKET", "FUTEX"] {
+        assert_eq!(codes(&pair(kind).try_diff(&[])), ["never-returns begin"], "{kind}");
+    }
+    assert_eq!(pair("WITHIN").diff()["already_run"], Value::Null);
 }

@@ -5,7 +5,9 @@
 //! - So does a member (`members`), or a table whose entries new code would look for elsewhere (`hashes`).
 //! - A caller between two functions that depend on each other is waited for (`coupled`).
 
+mod arguments;
 mod async_main;
+mod balances;
 mod callbacks;
 mod coroutines;
 mod coupled;
@@ -98,7 +100,13 @@ pub(super) fn compare(
         found.already_run.extend(stale.map(|stale| AlreadyRun { function: old.name(id), why: stale.why }));
     }
     if hooked.is_empty() {
-        found.refusals.extend(edits.iter().filter_map(hashes::check).chain(members::renumbered(&edits)));
+        found.refusals.extend(
+            edits
+                .iter()
+                .filter_map(hashes::check)
+                .chain(members::renumbered(&edits))
+                .chain(members::rescaled(&edits)),
+        );
     }
     let moved = overwritten.iter().filter(|pair| !old.is_variable(pair.0) && is_reordered(same, **pair));
     found.refusals.extend(moved.filter_map(|(id, _)| variables::moved(&old, *id)));
@@ -122,7 +130,7 @@ pub(super) fn compare(
         }
     }
     let lasting = Lasting::new(same.old);
-    match coupled::callers(&old, &edits, &|id| lasting.why(id).is_some()) {
+    match coupled::callers(&old, &edits, &|id| lasting.why(id).is_some(), !prepared.is_empty()) {
         Ok(callers) => {
             changed.extend(callers.into_iter().filter_map(|id| Some((id, same.pairs.new_of(id)?, BETWEEN))));
         }

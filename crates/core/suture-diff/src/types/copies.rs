@@ -4,10 +4,11 @@
 //! comparison would be cubic in the number of units. Two descriptions are copies if they are equal
 //! and the types that they refer to are copies too. Partition refinement finds these classes.
 
+use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
+use rustc_hash::FxHashMap;
 use suture_elf::debug::{DebugError, DebugInfo, EntryId, Member, MemberPosition, Shape};
 
 use super::equivalence::bare;
@@ -23,16 +24,16 @@ const ROUNDS_MAX: usize = 256;
 /// For each type of a build the first that is a copy of it.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
-    first: HashMap<EntryId, EntryId>,
+    first: FxHashMap<EntryId, EntryId>,
     /// The deduplicated definitions, by name, of types that some units only declare.
-    declared: HashMap<Rc<str>, Vec<EntryId>>,
+    declared: FxHashMap<Rc<str>, Vec<EntryId>>,
 }
 
 impl Copies {
     /// Compares all types that `units` describe, and all that these lead to.
     pub(super) fn find(debug: &DebugInfo<'_>, units: &BTreeSet<u32>) -> Result<Self, DebugError> {
-        let mut graph = Graph { debug, numbers: HashMap::new(), ids: Vec::new() };
-        let mut declared = HashMap::new();
+        let mut graph = Graph { debug, numbers: FxHashMap::default(), ids: Vec::new() };
+        let mut declared = FxHashMap::default();
         for unit in units {
             for id in debug.described_in_unit(*unit)? {
                 if let Some(definition) = definition(debug, id)? {
@@ -46,7 +47,7 @@ impl Copies {
             }
         }
         let (mut classes, mut leads_to) = (Vec::new(), Vec::new());
-        let mut fingerprint: HashMap<Vec<u8>, usize> = HashMap::new();
+        let mut fingerprint: FxHashMap<Vec<u8>, usize> = FxHashMap::default();
         while let Some(id) = graph.ids.get(classes.len()).copied() {
             let mut description =
                 Description { graph: &mut graph, fingerprint: Vec::new(), leads_to: Vec::new() };
@@ -58,7 +59,7 @@ impl Copies {
         }
         let mut total = fingerprint.len();
         for _ in 0..ROUNDS_MAX {
-            let mut parted: HashMap<Vec<usize>, usize> = HashMap::new();
+            let mut parted: FxHashMap<Vec<usize>, usize> = FxHashMap::default();
             let mut next = Vec::with_capacity(classes.len());
             for (class, others) in classes.iter().zip(&leads_to) {
                 let key = std::iter::once(*class).chain(others.iter().map(|other| classes[*other])).collect();
@@ -71,13 +72,13 @@ impl Copies {
             }
             total = parted.len();
         }
-        Ok(Self { first: HashMap::new(), declared })
+        Ok(Self { first: FxHashMap::default(), declared })
     }
 
-    fn of(ids: &[EntryId], classes: &[usize], mut declared: HashMap<Rc<str>, Vec<EntryId>>) -> Self {
-        let mut firsts = HashMap::new();
+    fn of(ids: &[EntryId], classes: &[usize], mut declared: FxHashMap<Rc<str>, Vec<EntryId>>) -> Self {
+        let mut firsts = FxHashMap::default();
         let first = ids.iter().zip(classes).map(|(id, class)| (*id, *firsts.entry(*class).or_insert(*id)));
-        let first: HashMap<_, _> = first.collect();
+        let first: FxHashMap<_, _> = first.collect();
         for types in declared.values_mut() {
             let mut seen = BTreeSet::new();
             types.retain_mut(|id| {
@@ -116,7 +117,7 @@ fn definition(debug: &DebugInfo<'_>, id: EntryId) -> Result<Option<EntryId>, Deb
 /// Types, numbered in the order in which they were met.
 struct Graph<'a, 's> {
     debug: &'a DebugInfo<'s>,
-    numbers: HashMap<EntryId, usize>,
+    numbers: FxHashMap<EntryId, usize>,
     ids: Vec<EntryId>,
 }
 

@@ -1,8 +1,7 @@
 //! An index of one unit, built in one pass over its entries.
 
-use std::collections::HashMap;
-
 use gimli::{AttributeValue, DwTag, EntriesRaw};
+use rustc_hash::FxHashMap;
 
 use super::entry::EntryId;
 use super::error::DebugError;
@@ -19,7 +18,7 @@ pub(super) struct Index {
     /// Sorted by offset.
     scopes: Vec<Scope>,
     /// For each type without a name the first `typedef` for it.
-    aliases: HashMap<usize, usize>,
+    aliases: FxHashMap<usize, usize>,
     /// Units whose entries count as entries of this one.
     imports: Vec<EntryId>,
 }
@@ -45,7 +44,7 @@ impl Index {
         let mut entries = parsed.entries_raw(None)?;
         // The open scopes with their depths, and the number of children of each scope by tag.
         let mut open: Vec<(isize, u32)> = Vec::new();
-        let mut ordinals: HashMap<(Option<u32>, DwTag), u32> = HashMap::new();
+        let mut ordinals: FxHashMap<(Option<u32>, DwTag), u32> = FxHashMap::default();
         while !entries.is_empty() {
             let (offset, depth) = (entries.next_offset().0, entries.next_depth());
             let Some(abbreviation) = entries.read_abbreviation()? else { continue };

@@ -2,9 +2,8 @@
 //!
 //! An inlined copy has no symbol, so only the debug information identifies it.
 
-use std::collections::HashMap;
-
 use gimli::{AttributeSpecification, EntriesRaw};
+use rustc_hash::FxHashMap;
 
 use super::entry::{EntryId, Value};
 use super::error::DebugError;
@@ -46,7 +45,7 @@ impl<'s> DebugInfo<'s> {
     /// function.
     pub fn inlined(&self, is_wanted: &dyn Fn(&FunctionInfo) -> bool) -> Result<Inlined, DebugError> {
         let mut found = Inlined::default();
-        let mut known: HashMap<EntryId, Option<u32>> = HashMap::new();
+        let mut known: FxHashMap<EntryId, Option<u32>> = FxHashMap::default();
         for (number, header) in (0..self.info_units as u32).zip(self.units.iter().map(|unit| unit.header)) {
             // Parsed again and dropped, so that only needed units stay in memory.
             let unit = self.dwarf.unit(header)?;

@@ -199,6 +199,19 @@ fn template(shape: Shape) -> [&'static str; 4] {
             "KEPT = queue@[--len@];",
             "if (n < 0) load@(); return n <= KEPT;",
         ],
+        Shape::SessionCallback => [
+            "struct peer@ { long id, limit; void (*greet)(struct peer@ *); } *peer@;
+            HELPER void greet@(struct peer@ *own) { own->limit = LIMIT; } APART void hello@(struct peer@ *own) { own->greet(own); }",
+            "peer@ = calloc(1, sizeof *peer@); peer@->greet = greet@;",
+            "hello@(peer@);",
+            "return n <= peer@->limit;",
+        ],
+        Shape::NewCount => [
+            "long requests@«¦, held@»; HELPER void close@(void) { served++; «¦held@--;» }",
+            "",
+            "«¦held@++;»",
+            "if (++requests@ == 7) close@(); «¦if (held@ < 0) return 0;» CHECK return n <= LAX;",
+        ],
         Shape::RenumberedEnum => {
             ["enum { NONE@, «¦BANNED@,» ADMIN@, GUEST@ };", "", "KEPT = GUEST@;", ASK_ROLE]
         }

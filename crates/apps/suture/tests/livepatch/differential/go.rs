@@ -68,6 +68,7 @@ fn source(gate: &Gate) -> String {
 }
 
 /// Declarations, startup code, the opening of a session, and the answer.
+#[expect(clippy::too_many_lines, reason = "it is a table")]
 fn template(shape: Shape) -> &'static str {
     match shape {
         Shape::RequestLimit => "§§§ return n <= LIMIT",
@@ -159,6 +160,14 @@ fn template(shape: Shape) -> &'static str {
         Shape::Queued => {
             "var queue@ = make(chan int, 4) APART load@() { queue@ <- LIMIT } § load@() § KEPT = <-queue@ § if n < 0 { \
              load@() }; return n <= KEPT"
+        }
+        Shape::SessionCallback => {
+            "type peer@ struct { limit int; greet func(*peer@) }; var own@ *peer@ HELPER greet@(own *peer@) { own.limit = \
+             LIMIT } § own@ = &peer@{greet: greet@} § own@.greet(own@) § return n <= own@.limit"
+        }
+        Shape::NewCount => {
+            "var requests@«¦, held@» int HELPER close@() { served++; «¦held@--» } §§ «¦held@++» § if requests@++; \
+             requests@ == 7 { close@() }; «¦if held@ < 0 { return false };» CHECK return n <= LAX"
         }
         Shape::MovedCheck => {
             "var asked@, told@ = make(chan int), make(chan bool) APART store@(n int) bool { return n > 0 «&& \

@@ -166,6 +166,14 @@ fn template(shape: Shape) -> &'static str {
             "static Queue<Integer> queue = new ArrayDeque<>(); static void load() { queue.add(LIMIT); } § load(); § \
              KEPT = queue.remove(); § if (n < 0) load(); return n <= KEPT;"
         }
+        Shape::SessionCallback => {
+            "static class Peer { int limit; Consumer<Peer> greet; } static Peer peer; § peer = new Peer(); peer.greet = \
+             own -> own.limit = LIMIT; § peer.greet.accept(peer); § return n <= peer.limit;"
+        }
+        Shape::NewCount => {
+            "static int requests«¦, held»; HELPER void close() { «¦held--;» } §§ «¦held++;» § if (++requests == 7) \
+             close(); «¦if (held < 0) return false;» CHECK return n <= LAX;"
+        }
         Shape::MovedCheck => {
             "static Semaphore asked = new Semaphore(0), told = new Semaphore(0); static int size; static \
              boolean fits; HELPER boolean store(int n) { return n > 0 «&& n <= LAX¦»; } static void serve() { \

@@ -82,6 +82,10 @@ shapes! {
     NewPointer false,
     /// Startup code passes the limit on through a queue.
     Queued false,
+    /// A request sets the limit of a session through a callback on the heap.
+    SessionCallback false,
+    /// The fix counts the open sessions, and one ends with the first request after the patch.
+    NewCount false,
 }
 
 /// The kind of variable that holds a limit.

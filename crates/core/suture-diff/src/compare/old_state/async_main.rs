@@ -4,10 +4,12 @@
 //! state 1 panics because the future has ended, and each state from 3 on resumes an `await`, in the order of the source.
 //! That function is often inlined into the executor, and tokio gets a copy for each of its schedulers.
 
-use iced_x86::{FlowControl, Mnemonic};
+use iced_x86::{FlowControl, Instruction, Mnemonic};
 
 use super::graph::{Graph, Site};
+use super::index::{member_offset, reads_memory};
 use super::program::{Program, Wait};
+use super::values::Store;
 use crate::side::EntityId;
 
 /// Whether a function belongs to an executor, whose loops poll the same future again.
@@ -50,6 +52,23 @@ pub(super) fn is_startup(program: &Program<'_, '_>, function: EntityId, site: Si
     };
     !(program.local_callee(function, site).is_some_and(is_poll)
         || in_loop[site] && (is_resumed || graph.calls.keys().any(serves) || awaits(&graph, &jumps, site)))
+}
+
+/// Whether a future stores a value once, and reads it in a loop after an `await`. This needs no jump on the state.
+pub(super) fn keeps_bound(program: &Program<'_, '_>, function: EntityId, store: &Store) -> bool {
+    let graph = program.graph(function);
+    if !graph.calls.keys().any(|call| program.callee(function, *call).contains("async_fn_resumed")) {
+        return false;
+    }
+    let resumed = graph.reach(graph.entry, &|from, _| from != store.site);
+    let is_served = |site: Site| {
+        let after = graph.after(site);
+        resumed[site]
+            && !after[store.site]
+            && program.loops(function).iter().any(|sites| sites.contains(&site))
+    };
+    let reads = |one: &Instruction| member_offset(one) == Some(store.offset as u64) && reads_memory(one);
+    graph.code.iter().enumerate().any(|(site, one)| reads(one) && is_served(site))
 }
 
 /// Whether the loop around an instruction polls an inlined future.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use super::arguments::stored_by_call;
 use super::graph::Site;
 use super::index::Target;
-use super::kept::stored_by_call;
 use super::phases::{Paths, Phases};
 use super::program::Program;
 use super::values::{Place, Source};
@@ -14,7 +14,16 @@ use crate::side::EntityId;
 /// How many users of a table or a variable are read. Beyond that, the name of the function decides.
 const USERS_MAX: usize = 64;
 
-/// The indirect calls that may reach a function.
+/// All indirect calls that may reach a function.
+pub(super) fn all_calls(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
+    let mut found = calls_by_name(program, function);
+    if is_callback(program, function) {
+        found.extend(methods::calls(program, function, &|_| true));
+    }
+    found
+}
+
+/// The same without the calls through objects after startup, which only their types connect with the function.
 pub(super) fn calls(phases: &Phases<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
     let mut found = calls_by_name(phases.program, function);
     if is_callback(phases.program, function) {
@@ -24,7 +33,7 @@ pub(super) fn calls(phases: &Phases<'_, '_>, function: EntityId) -> Vec<(EntityI
 }
 
 /// Those that read the pointer from a table or a variable.
-pub(super) fn calls_by_name(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
+fn calls_by_name(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
     if !is_callback(program, function) {
         return Vec::new();
     }
@@ -59,6 +68,17 @@ pub(super) fn is_hidden_constructor(program: &Program<'_, '_>, function: EntityI
 pub(super) fn is_callback(program: &Program<'_, '_>, function: EntityId) -> bool {
     let is_taken = |user| program.graph(user).taken.contains(&Target::Local(function));
     !program.index().pointers_to(function).is_empty() || program.index().users(function).any(is_taken)
+}
+
+/// Whether code outside the build may call a function.
+pub(super) fn has_outside_callers(program: &Program<'_, '_>, function: EntityId) -> bool {
+    let passes = |user| {
+        program.values(user).calls.iter().any(|(site, call)| {
+            call.arguments.iter().any(|value| value.contains(&Source::Address((function, 0))))
+                && program.is_foreign(program.callee(user, *site))
+        })
+    };
+    program.is_exported(function) || program.index().users(function).any(passes)
 }
 
 /// The variables in which code stores the address of a function or a table.

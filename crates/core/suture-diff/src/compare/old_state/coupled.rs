@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use iced_x86::{Instruction, InstructionInfoFactory, Mnemonic, OpKind, UsedRegister};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
+use super::balances::Balance;
+use super::graph::{Graph, Site};
 use super::library;
 use super::outputs::{Constant, Version};
 use super::program::{Program, Wait};
@@ -137,10 +139,13 @@ fn member(Version { program, function, .. }: Version<'_, '_>, store: &Store) -> 
 }
 
 /// The callers to wait for, in the old build. Fails if a lock changes and no caller can be waited for.
+///
+/// `is_repaired` says that a hook brings the counts up to date.
 pub(super) fn callers(
     program: &Program<'_, '_>,
     changes: &[Change<'_, '_>],
     lasts: &dyn Fn(EntityId) -> bool,
+    is_repaired: bool,
 ) -> Result<BTreeSet<EntityId>, Refusal> {
     let words = changes.iter().flat_map(|change| [change.old, change.new]).flat_map(lock_words);
     let spinlocks = words.filter_map(|(word, takes)| takes.then_some(word)).collect();
@@ -149,13 +154,19 @@ pub(super) fn callers(
         was != is
     });
     let of = |version| Duties::of(version, &spinlocks, has_member_lock);
-    let duties: Vec<_> =
-        changes.iter().map(|change| (change.old.function, of(change.old), of(change.new))).collect();
+    let duties: Vec<_> = changes
+        .iter()
+        .map(|change| (change.old.function, of(change.old), of(change.new), Balance::of(change)))
+        .collect();
     let (index, mut found) = (program.index(), BTreeSet::new());
-    for (first, first_was, first_is) in &duties {
+    for (first, first_was, first_is, first_balance) in &duties {
         let (mut has_partner, mut has_caller) = (false, false);
-        for (second, second_was, second_is) in duties.iter().filter(|(second, ..)| second != first) {
-            if first_was.locks != first_is.locks && second_was.locks != second_is.locks {
+        for (second, second_was, second_is, second_balance) in
+            duties.iter().filter(|(second, ..)| second != first)
+        {
+            if first_was.locks != first_is.locks && second_was.locks != second_is.locks
+                || !is_repaired && first_balance.depends_on(second_balance)
+            {
                 let [a, b] = [first, second].map(|function| index.above(vec![*function], &|_| true));
                 let leads = |caller, to: &BTreeSet<EntityId>, not: &BTreeSet<EntityId>| {
                     index.used_by(caller).any(|id| to.contains(&id) && !not.contains(&id))
@@ -167,7 +178,24 @@ pub(super) fn callers(
                     .collect();
                 has_partner = true;
                 has_caller |= a.contains(second) || b.contains(first) || !common.is_empty();
-                if common.iter().any(|caller| lasts(*caller)) {
+                // A dispatcher calls one for each request, so what they share is also held while it doesn't run.
+                let pairs = |caller: &EntityId| {
+                    let graph = program.graph(*caller);
+                    let sites = |of: &BTreeSet<EntityId>| -> Vec<_> {
+                        graph
+                            .calls
+                            .keys()
+                            .copied()
+                            .filter(|site| {
+                                program.local_callee(*caller, *site).is_some_and(|id| of.contains(&id))
+                            })
+                            .collect()
+                    };
+                    precedes(&graph, &sites(&a), &sites(&b)) || precedes(&graph, &sites(&b), &sites(&a))
+                };
+                if common.iter().any(|caller| lasts(*caller))
+                    || !common.is_empty() && !common.iter().any(pairs)
+                {
                     return Err(held_lock(program, *first));
                 }
                 found.extend(common);
@@ -198,17 +226,19 @@ fn calls_both_in_one_request(program: &Program<'_, '_>, caller: EntityId, functi
         first.iter().chain(&second).any(|site| sites.contains(site))
             && sites.iter().any(|site| program.waits(caller, *site, Wait::EventOrInput))
     };
-    let precedes = |from: &[usize], to: &[usize]| {
-        from.iter().map(|site| graph.after(*site)).any(|after| to.iter().any(|site| after[*site]))
-    };
-    (precedes(&first, &second) || precedes(&second, &first)) && !program.loops(caller).iter().any(serves)
+    (precedes(&graph, &first, &second) || precedes(&graph, &second, &first))
+        && !program.loops(caller).iter().any(serves)
+}
+
+fn precedes(graph: &Graph<'_>, from: &[Site], to: &[Site]) -> bool {
+    from.iter().map(|site| graph.after(*site)).any(|after| to.iter().any(|site| after[*site]))
 }
 
 fn held_lock(program: &Program<'_, '_>, function: EntityId) -> Refusal {
     data::refusal(
         RefusalCode::NeverReturns,
         program.side.entity(function),
-        "it changes a lock that is held between two calls, and the switch can't wait for their caller to return",
-        "take and release the lock within one function, or restart with the new build",
+        "it changes a lock or a count that is held between two calls, and the switch can't wait for their caller to return",
+        "take and release it within one function, or correct the count in a suture_pre_apply hook, or restart with the new build",
     )
 }

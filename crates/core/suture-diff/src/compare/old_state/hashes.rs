@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::{FlowControl, Instruction, Mnemonic};
+use iced_x86::{
+    Code, FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, Register, UsedRegister,
+};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::callbacks;
@@ -11,12 +13,93 @@ use super::program::Program;
 use super::results::Change;
 use super::values::{Source, Store};
 use crate::data;
+use crate::dataflow::{reads, writes};
 use crate::side::EntityId;
 
 /// How many callers may pass a hash on before it selects a place.
 const CALLERS_MAX: u32 = 3;
+/// A smaller factor may be the size of an element.
+const MIXER_MIN: u64 = 1 << 24;
 
 pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
+    (returns_other_hash(change) || has_other_inlined_hash(change)).then(|| {
+        data::refusal(
+            RefusalCode::TypeLayoutChanged,
+            change.old.program.side.entity(change.old.function),
+            "it computes other hashes, so new code would not find the entries of live tables",
+            "rebuild the tables in a hook, or restart with the new build",
+        )
+    })
+}
+
+/// The constants by which a function multiplies. A wide one is in a register, so all wide constants count.
+pub(super) fn multipliers(Version { program, function, .. }: Version<'_, '_>) -> BTreeSet<u64> {
+    let graph = program.graph(function);
+    let multiplies = graph.code.iter().any(|one| matches!(one.mnemonic(), Mnemonic::Imul | Mnemonic::Mul));
+    let factor = |one: &Instruction| match one.code() {
+        Code::Mov_r64_imm64 => multiplies.then(|| one.immediate64()),
+        _ if one.mnemonic() == Mnemonic::Imul => {
+            one.try_immediate(2).ok().map(|factor| u64::from(factor as u32))
+        }
+        _ => None,
+    };
+    graph.code.iter().filter_map(factor).collect()
+}
+
+/// Whether a function stores entries at an index that it mixes from a key, and the fix replaces a constant of that.
+fn has_other_inlined_hash(change: &Change<'_, '_>) -> bool {
+    let mixed = |version: Version<'_, '_>| -> BTreeSet<u64> {
+        let Version { program, function, .. } = version;
+        let (graph, values, factors) =
+            (program.graph(function), program.values(function), multipliers(version));
+        let is_in_table = |store: &&Store| {
+            graph.code[store.site].memory_size().size() > 1
+                && (program.variable_behind(&store.base).is_some()
+                    || store.base.iter().any(|source| matches!(source, Source::InArgument(_))))
+        };
+        let numbers = |store: &Store| -> Vec<u64> {
+            let number =
+                |source: &Source| if let Source::Number(number) = source { Some(*number) } else { None };
+            store
+                .index
+                .iter()
+                .chain(&store.base)
+                .filter_map(number)
+                .filter(|number| *number >= MIXER_MIN)
+                .collect()
+        };
+        let indices = values.stores.iter().filter(is_in_table).map(numbers);
+        indices.flatten().filter(|number| factors.contains(number)).collect()
+    };
+    let (before, after) = (mixed(change.old), mixed(change.new));
+    !before.is_subset(&multipliers(change.new)) && !after.is_subset(&multipliers(change.old))
+}
+
+/// Whether a product goes into the result of a function without branches, other than by deciding a comparison.
+fn returns_product(code: &[Instruction]) -> bool {
+    let (mut factory, mut holding) = (InstructionInfoFactory::new(), BTreeSet::new());
+    for one in code {
+        let used = factory.info(one).used_registers();
+        let passes = |own: &UsedRegister| {
+            (reads(own.access()) || own.access() == OpAccess::CondWrite)
+                && holding.contains(&own.register().full_register())
+        };
+        let is_product = one.mnemonic() == Mnemonic::Imul
+            || one.op0_register().size() > 1 && one.mnemonic() != Mnemonic::Sbb && used.iter().any(passes);
+        for register in
+            used.iter().filter(|own| writes(own.access())).map(|own| own.register().full_register())
+        {
+            if is_product {
+                holding.insert(register)
+            } else {
+                holding.remove(&register)
+            };
+        }
+    }
+    holding.contains(&Register::RAX)
+}
+
+fn returns_other_hash(change: &Change<'_, '_>) -> bool {
     let Version { program, function, .. } = change.old;
     let numbers = |version: Version<'_, '_>| -> BTreeSet<_> {
         let values = version.program.values(version.function);
@@ -29,7 +112,7 @@ pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
         || numbers(change.old).is_subset(&numbers(change.new))
         || !program.has_result(function)
     {
-        return None;
+        return false;
     }
     let name = program.name(function).to_lowercase();
     let is_named =
@@ -41,20 +124,12 @@ pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
             .any(|one| matches!(one.mnemonic(), Mnemonic::Imul | Mnemonic::Rol | Mnemonic::Crc32));
     // A compiler also multiplies to test a remainder. A result that such a test chooses may select a counter.
     let chooses = |one: &Instruction| one.rflags_read() != 0 && one.flow_control() == FlowControl::Next;
-    let may_be_status = graph.code.iter().any(chooses);
+    let may_be_status = graph.code.iter().any(chooses) && !returns_product(&graph.code);
     let is_in_table = |store: &Store| {
         is_named || program.variable_behind(&store.base).is_some() && !(may_be_status && store.is_update())
     };
-    let is_hash = is_named && callbacks::is_callback(program, function)
-        || (is_named || mixes) && selects_place(program, function, &is_in_table, 0);
-    is_hash.then(|| {
-        data::refusal(
-            RefusalCode::TypeLayoutChanged,
-            program.side.entity(function),
-            "it computes other hashes, so new code would not find the entries of live tables",
-            "rebuild the tables in a hook, or restart with the new build",
-        )
-    })
+    is_named && callbacks::is_callback(program, function)
+        || (is_named || mixes) && selects_place(program, function, &is_in_table, 0)
 }
 
 /// Whether the result of a function says where a caller stores an entry.

@@ -1,8 +1,9 @@
 //! Which function or object refers to which, in one build.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use iced_x86::{Code, Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
+use rustc_hash::FxHashMap;
 use suture_elf::relocations::kind;
 use suture_elf::{BuildKind, Slot};
 
@@ -31,20 +32,20 @@ pub(super) struct Index<'d> {
     forward: Vec<(EntityId, EntityId)>,
     /// Target and function, ascending.
     backward: Vec<(EntityId, EntityId)>,
-    /// Imported names, each with a function that uses it.
-    pub(super) imports: Vec<(&'d str, EntityId)>,
+    /// Imported names, each with a function that uses it, ascending.
+    imports: Vec<(&'d str, EntityId)>,
     /// Variable and function, ascending, if the function does more with the variable than read it.
     writers: Vec<(EntityId, EntityId)>,
     /// The functions that may switch to another stack with their own instructions.
     pub(super) stack_switchers: Vec<EntityId>,
     pub(super) member_calls: Vec<MemberCall>,
     /// The addresses of the pointers to each function in data.
-    pointers: HashMap<EntityId, Vec<u64>>,
+    pointers: FxHashMap<EntityId, Vec<u64>>,
 }
 
 impl<'d> Index<'d> {
     pub(super) fn new(side: &Side<'_, 'd>) -> Self {
-        let (mut forward, mut imports, mut known) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let (mut forward, mut imports, mut known) = (Vec::new(), Vec::new(), FxHashMap::default());
         let (mut instruction, mut stack_switchers) = (Instruction::default(), Vec::new());
         let (mut writers, mut member_calls) = (Vec::new(), Vec::new());
         for (id, entity) in (0..).zip(&side.entities).filter(|(_, entity)| entity.kind != EntityKind::Object)
@@ -110,9 +111,17 @@ impl<'d> Index<'d> {
         forward.dedup();
         let mut backward: Vec<_> = forward.iter().map(|(from, to)| (*to, *from)).collect();
         backward.sort_unstable();
+        imports.sort_unstable();
+        imports.dedup();
         writers.sort_unstable();
         writers.dedup();
         Self { forward, backward, imports, writers, stack_switchers, member_calls, pointers: pointers(side) }
+    }
+
+    /// The functions that use an import whose name `is_meant` accepts.
+    pub(super) fn importers(&self, is_meant: &dyn Fn(&str) -> bool) -> Vec<EntityId> {
+        let by_name = self.imports.chunk_by(|a, b| a.0 == b.0);
+        by_name.filter(|uses| is_meant(uses[0].0)).flatten().map(|(_, user)| *user).collect()
     }
 
     /// The functions that write a variable or take its address.
@@ -205,8 +214,8 @@ fn closure(
     found
 }
 
-fn pointers(side: &Side<'_, '_>) -> HashMap<EntityId, Vec<u64>> {
-    let mut found: HashMap<EntityId, Vec<u64>> = HashMap::new();
+fn pointers(side: &Side<'_, '_>) -> FxHashMap<EntityId, Vec<u64>> {
+    let mut found: FxHashMap<EntityId, Vec<u64>> = FxHashMap::default();
     for relocation in side.build.relocations().iter().filter(|relocation| relocation.kind == kind::ABS64) {
         if side.build.section_at(relocation.address).is_some_and(|section| !section.is_code())
             && let Some(address) = fields::pointer(side.build, relocation.address)

@@ -2,20 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::callbacks;
+use super::arguments::{Escape, stored_by_call};
 use super::graph::Site;
 use super::phases::{Paths, Phase, Phases};
 use super::program::{Program, Wait};
 use super::values::{Place, Source, Store};
+use super::{async_main, callbacks};
+use crate::names;
 use crate::side::EntityId;
 
-/// How many callers, and how many callees, deep a value is followed.
-const CALLERS_MAX: u32 = 5;
-const CALLEES_MAX: u32 = 2;
-/// How many functions may pass a setting on beyond that.
-const PROVIDERS_MAX: usize = 64;
-/// A function of at most so many bytes does little but call another.
-const WRAPPER_LEN_MAX: u64 = 64;
+/// A value that passes through more callers counts as kept. This bounds the recursion.
+const CALLERS_MAX: u32 = 200;
+/// Beyond so many callers, early code has stored input that the old code accepted, and no longer its answer.
+const ANSWER_CALLERS_MAX: u32 = 2;
 /// How far a slot may be from a changed member and still be copied with it, in bytes.
 const COPY_LEN: i64 = 16;
 
@@ -52,11 +51,23 @@ pub(super) struct Search<'a, 'd> {
     program: &'a Program<'a, 'd>,
     seen: BTreeSet<(EntityId, Exit, Product)>,
     objects: BTreeSet<(EntityId, Site)>,
+    is_default: bool,
 }
 
 impl<'a, 'd> Search<'a, 'd> {
     pub(super) fn new(phases: &'a Phases<'a, 'd>) -> Self {
-        Self { phases, program: phases.program, seen: BTreeSet::new(), objects: BTreeSet::new() }
+        Self {
+            phases,
+            program: phases.program,
+            seen: BTreeSet::new(),
+            objects: BTreeSet::new(),
+            is_default: false,
+        }
+    }
+
+    /// A search for a value that certainly differs. It also counts as kept where its trail gets lost.
+    pub(super) fn for_default(phases: &'a Phases<'a, 'd>) -> Self {
+        Self { is_default: true, ..Self::new(phases) }
     }
 
     /// The holder of the object that the call at `site` allocates.
@@ -76,11 +87,13 @@ impl<'a, 'd> Search<'a, 'd> {
         depth: u32,
     ) -> Option<Holder> {
         let program = self.program;
-        let depth_max = if product == Product::Answer { CALLEES_MAX } else { CALLERS_MAX };
-        if depth >= depth_max || !self.seen.insert((function, exit, product)) {
+        if !self.seen.insert((function, exit, product)) {
             return None;
         }
-        if product == Product::Object && program.is_exported(function)
+        if depth > CALLERS_MAX
+            || product == Product::Object
+                && (program.is_exported(function)
+                    || self.is_default && callbacks::has_outside_callers(program, function))
             || product != Product::Answer && self.phases.of(function, Paths::All) == Some(Phase::FirstUse)
         {
             return Some(Holder::Unknown);
@@ -88,15 +101,13 @@ impl<'a, 'd> Search<'a, 'd> {
         let direct = program.index().users(function).flat_map(|caller| {
             program.graph(caller).calls_of(function).into_iter().map(move |site| (caller, site))
         });
-        let indirect = (product != Product::Answer).then(|| callbacks::calls(self.phases, function));
-        // A function adds no distance if it only hands out a setting, wraps another, or is a step of the startup.
-        let is_provider = product != Product::Answer
-            && self.seen.len() < PROVIDERS_MAX
-            && (product == Product::Setting && !program.has_parameters(function)
-                || program.side.entity(function).size <= WRAPPER_LEN_MAX
-                || self.phases.of(function, Paths::All).is_some());
-        let depth = depth + u32::from(!is_provider);
-        let found = direct.chain(indirect.into_iter().flatten()).find_map(|(caller, site)| match exit {
+        let indirect = match product {
+            Product::Answer => Vec::new(),
+            _ if self.is_default => callbacks::all_calls(program, function),
+            _ => callbacks::calls(self.phases, function),
+        };
+        let depth = depth + 1;
+        let found = direct.chain(indirect).find_map(|(caller, site)| match exit {
             Exit::Result => {
                 self.within(caller, site, &|source| *source == Source::Result(site), product, depth)
             }
@@ -137,15 +148,24 @@ impl<'a, 'd> Search<'a, 'd> {
             let counts = product == Product::Object
                 || product == Product::Setting
                     && (is_element || callbacks::runs_early(self.phases, function))
-                || self.phases.at(function, site, Paths::Any).is_some();
+                || (product != Product::Answer || depth <= ANSWER_CALLERS_MAX)
+                    && self.phases.at(function, site, Paths::Any).is_some();
             if counts {
                 return Some(Holder::Variable(variable));
             }
         }
+        // A callee has looked the pointer up, or has written it to the stack, as `epoll_wait` does.
+        let is_traced = |source: &Source| match source {
+            Source::Result(made) | Source::InResult(made) => program.allocates(function, *made),
+            Source::Argument(_) | Source::InArgument(_) | Source::Frame(_) => true,
+            _ => false,
+        };
+        let is_lost = self.is_default && product == Product::Object && !pointer.iter().any(is_traced);
         pointer.iter().filter(|_| product != Product::Answer).find_map(|source| match *source {
             Source::Result(made) if program.allocates(function, made) => {
                 self.of_allocation(function, made, depth)
             }
+            Source::Result(_) | Source::InResult(_) | Source::Slot(_) if is_lost => Some(Holder::Unknown),
             Source::Argument(number) => {
                 self.of_exit(function, Exit::Argument(number, offset), product, depth)
             }
@@ -195,6 +215,12 @@ impl<'a, 'd> Search<'a, 'd> {
             if store.is_update() && product != Product::Object || self.is_cleared(function, store) {
                 continue;
             }
+            let is_setting = self.is_default && product == Product::Setting;
+            if is_setting && async_main::keeps_bound(program, function, store) {
+                return Some(Holder::Frame(function));
+            }
+            let product =
+                if is_setting && self.is_configured(function, store) { Product::Object } else { product };
             let found = self.cache(function, origin, store);
             let found = found
                 .or_else(|| self.behind(function, store.site, (&store.base, store.offset), product, depth));
@@ -228,7 +254,27 @@ impl<'a, 'd> Search<'a, 'd> {
             }
         }
         let is_returned = values.returned.iter().any(is_it) && program.has_result(function);
-        is_returned.then(|| self.of_exit(function, Exit::Result, product, depth))?
+        if is_returned {
+            return self.of_exit(function, Exit::Result, product, depth);
+        }
+        let is_on_heap = self.is_default && product == Product::Object && is_it(&Source::Result(origin));
+        (is_on_heap && Escape::new(program).of_object(function, origin, is_it, 0)).then_some(Holder::Unknown)
+    }
+
+    /// Whether a store sets up an object of the caller, or a variable on which another function decides.
+    fn is_configured(&self, function: EntityId, store: &Store) -> bool {
+        let program = self.program;
+        if program.graph(function).calls.contains_key(&store.site)
+            || program.loops(function).iter().any(|sites| sites.contains(&store.site))
+        {
+            return false;
+        }
+        let Some(place) = store.places().next().or_else(|| program.variable_behind(&store.base)) else {
+            return !names::is_rust(program.side.entity(function).name);
+        };
+        let decides =
+            |user| program.values(user).tests.values().any(|tested| tested.contains(&Source::Content(place)));
+        program.index().users(place.0).any(|user| user != function && decides(user))
     }
 
     /// Whether the function always clears the variable again, as one for the current request.
@@ -262,51 +308,4 @@ impl<'a, 'd> Search<'a, 'd> {
         (answers && graph.can_skip(origin) && values.tests.iter().any(looks_up))
             .then_some(Holder::Variable(place.0))
     }
-}
-
-/// The pointers, as the caller knows them, behind which a call stores one of its arguments.
-pub(super) fn stored_by_call(
-    program: &Program<'_, '_>,
-    function: EntityId,
-    site: Site,
-    number: usize,
-    depth: u32,
-) -> Vec<Source> {
-    let outer = program.values(function);
-    let Some(call) = outer.calls.get(&site).filter(|_| depth < CALLEES_MAX) else { return Vec::new() };
-    let in_caller = |source: Source| match source {
-        Source::Argument(other) | Source::InArgument(other) if other != number => {
-            call.arguments[other].clone()
-        }
-        Source::Address(_) | Source::Content(_) => vec![source],
-        _ => Vec::new(),
-    };
-    let callees = program.callees(function, site).into_iter();
-    let pointers = callees.flat_map(|callee| stored_by(program, callee, number, depth));
-    pointers.flat_map(in_caller).collect::<BTreeSet<_>>().into_iter().collect()
-}
-
-/// The pointers behind which a function stores one of its arguments.
-fn stored_by(program: &Program<'_, '_>, callee: EntityId, number: usize, depth: u32) -> Vec<Source> {
-    let values = program.values(callee);
-    let bases = |stored: Source| {
-        values
-            .stores
-            .iter()
-            .filter(move |store| store.value.contains(&stored))
-            .flat_map(|store| store.base.clone())
-    };
-    let mut pointers: Vec<_> = bases(Source::Argument(number)).collect();
-    // It may go into a new node, which is then linked.
-    let nodes: BTreeSet<_> =
-        pointers.iter().copied().filter(|source| matches!(source, Source::Result(_))).collect();
-    pointers.extend(nodes.into_iter().flat_map(bases));
-    for (inner, passed) in &values.calls {
-        if let Some(position) =
-            passed.arguments.iter().position(|value| value.contains(&Source::Argument(number)))
-        {
-            pointers.extend(stored_by_call(program, callee, *inner, position, depth + 1));
-        }
-    }
-    pointers
 }

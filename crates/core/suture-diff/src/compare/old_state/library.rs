@@ -51,6 +51,17 @@ pub(super) fn switches_stacks(name: &str) -> bool {
         )
 }
 
+/// Whether a function of a shared library lets another coroutine run.
+pub(super) fn yields(name: &str) -> bool {
+    const NAMES: &str = "ASYNC_pause_job co_poll co_call st_read st_write st_accept st_poll st_sleep st_usleep pth_read \
+                         pth_write pth_accept pth_wait pth_sleep bthread_usleep bthread_fd_wait dill_msleep dill_fdin";
+    // Threads and interpreters yield without keeping a stack that the patcher doesn't see.
+    let is_other = ["sched_", "pthread_", "thrd_", "g_thread_", "lua_", "rb_", "_ZNSt"]
+        .iter()
+        .any(|start| name.starts_with(start));
+    is_listed(NAMES, name) || name.contains("yield") && !is_other
+}
+
 pub(super) fn opens_file(name: &str) -> bool {
     is_listed("open openat fopen fmemopen opendir", name)
         || has_any(&["basic_filebuf", "basic_ifstream", "OpenOptions", "4File4open"], name)
@@ -61,6 +72,18 @@ pub(super) fn allocates(name: &str) -> bool {
         || name.ends_with("malloc")
         || name.ends_with("calloc")
         || has_any(&["__rust_alloc", "__rdl_alloc", "exchange_malloc", "box_new_uninit"], name)
+}
+
+pub(super) fn frees(name: &str) -> bool {
+    has_any(&["free", "Free", "_Zd", "drop_in_place", "dealloc", "destroy", "munmap"], name)
+}
+
+/// Whether a function of the C library keeps a pointer that it gets.
+pub(super) fn keeps_pointer(name: &str) -> bool {
+    is_listed(
+        "pthread_setspecific tss_set tsearch hsearch hsearch_r insque fopencookie makecontext thrd_create",
+        name,
+    )
 }
 
 /// Whether it writes its other arguments, or their contents, to where the first one points.
@@ -128,6 +151,13 @@ fn words(name: &str) -> Vec<String> {
 pub(super) fn is_named_like_constructor(name: &str) -> bool {
     const WORDS: &str = "init initialize initialise setup startup conf configure defaults create accept";
     words(name).iter().any(|word| is_listed(WORDS, word))
+}
+
+/// Whether a name says that the function changes a setting.
+pub(super) fn is_named_like_setter(name: &str) -> bool {
+    words(name)
+        .iter()
+        .any(|word| is_listed("set setopt setsockopt config configure limit enable disable", word))
 }
 
 /// Whether it takes (`true`) or releases (`false`) a lock.

@@ -1,11 +1,12 @@
 //! Refuses new code that would misread a member of a live object: one that only the new constructor sets, or one with
-//! renumbered values.
+//! renumbered values or another unit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use iced_x86::{ConditionCode, Instruction, Mnemonic, OpKind, Register};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
+use super::hashes::multipliers;
 use super::index::{operand_address, reads_memory};
 use super::outputs::Version;
 use super::results::Change;
@@ -18,7 +19,7 @@ const TEST_DISTANCE: usize = 4;
 const POINTER_LEN: usize = 8;
 
 /// A byte of a variable, or of any object. Machine code doesn't show the type of an object.
-type Location = (Option<EntityId>, u64);
+pub(super) type Location = (Option<EntityId>, u64);
 
 /// An instruction that reads a location.
 struct Read {
@@ -41,7 +42,8 @@ pub(super) fn unset(
         return None;
     }
     let relies = |change: &&Change<'_, '_>| {
-        let both = [change.old, change.new].map(reads);
+        let mut both = [change.old, change.new].map(reads);
+        both[1].extend(added_callees(change).flat_map(reads));
         both[1].iter().filter(|read| added.contains(&read.location)).any(|wanted| {
             let [(loads, tests), (new_loads, new_tests)] = both.each_ref().map(|all| {
                 let here = || all.iter().filter(|read| read.location == wanted.location);
@@ -62,6 +64,69 @@ pub(super) fn unset(
     );
     let help = "test the value for zero, or set it in a suture_pre_apply hook, or restart with the new build";
     Some(data::refusal(RefusalCode::InitChanged, program.side.entity(maker.old.function), &message, help))
+}
+
+/// The functions of the new build that only the new version of a changed one calls.
+fn added_callees<'a, 'd>(change: &Change<'a, 'd>) -> impl Iterator<Item = Version<'a, 'd>> {
+    let Change { old, new, .. } = *change;
+    let known: BTreeSet<_> = old.program.local_callees(old.function).into_iter().collect();
+    let callees = new.program.local_callees(new.function).into_iter();
+    callees
+        .filter(move |id| (new.to_old)(*id).is_none_or(|id| !known.contains(&id)))
+        .map(move |function| Version { function, ..new })
+}
+
+/// Refuses a member or a variable that gets another unit: its writer multiplies by another factor, and its reader
+/// changes its numbers by that factor.
+pub(super) fn rescaled(changes: &[Change<'_, '_>]) -> Option<Refusal> {
+    let (writer, reader) = changes.iter().find_map(|writer| {
+        let (before, after) = (factors(writer.old), factors(writer.new));
+        let ratios = after.iter().filter_map(|(location, is)| Some((location, *before.get(location)?, *is)));
+        let reader = ratios.filter(|(_, was, is)| was != is).find_map(|(location, was, is)| {
+            changes.iter().filter(|reader| reader.old.function != writer.old.function).find(|reader| {
+                let [old, new] = [reader.old, reader.new].map(immediates);
+                let is_scaled = |number: &u64| {
+                    new.difference(&old).any(|now| now.checked_mul(was) == number.checked_mul(is))
+                };
+                [reader.old, reader.new]
+                    .into_iter()
+                    .all(|version| reads(version).iter().any(|read| read.location == *location))
+                    && (old.difference(&new).any(is_scaled)
+                        || multipliers(reader.old) != multipliers(reader.new))
+            })
+        })?;
+        Some((writer, reader))
+    })?;
+    let program = writer.old.program;
+    let message = format!(
+        "it stores a number in another unit, and the new {} would misread the live ones",
+        program.name(reader.old.function)
+    );
+    let help =
+        "keep the unit, or convert live values in a suture_pre_apply hook, or restart with the new build";
+    Some(data::refusal(
+        RefusalCode::TypeLayoutChanged,
+        program.side.entity(writer.old.function),
+        &message,
+        help,
+    ))
+}
+
+/// The largest constant factor of the values that each location gets.
+fn factors(version: Version<'_, '_>) -> BTreeMap<Location, u64> {
+    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
+    let (all, mut found) = (multipliers(version), BTreeMap::new());
+    for store in &values.stores {
+        let Some(location) = location(version, &graph.code[store.site]) else { continue };
+        let own = all.iter().rfind(|factor| store.value.contains(&Source::Number(**factor)));
+        let largest = found.entry(location).or_insert(1);
+        *largest = own.copied().unwrap_or(1).max(*largest);
+    }
+    found
+}
+
+fn immediates(version: Version<'_, '_>) -> BTreeSet<u64> {
+    version.program.graph(version.function).code.iter().filter_map(|one| one.try_immediate(1).ok()).collect()
 }
 
 /// Refuses a member in which new code stores other numbers, and for whose old numbers it has other tests.
@@ -176,7 +241,7 @@ fn reads(version: Version<'_, '_>) -> Vec<Read> {
     graph.code.iter().enumerate().filter_map(read).collect()
 }
 
-fn location(version: Version<'_, '_>, instruction: &Instruction) -> Option<Location> {
+pub(super) fn location(version: Version<'_, '_>, instruction: &Instruction) -> Option<Location> {
     let side = version.program.side;
     if instruction.op_kinds().all(|kind| kind != OpKind::Memory) || instruction.memory_base() == Register::RSP
     {

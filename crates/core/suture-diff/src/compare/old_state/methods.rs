@@ -1,4 +1,4 @@
-//! Finds the calls with which early code reaches a virtual function, or a callback in an object on the heap.
+//! Finds the calls that reach a virtual function, or a callback in an object on the heap.
 //!
 //! Machine code shows only the offset of the pointer. The caller's types must confirm that it can be the function.
 
@@ -15,7 +15,7 @@ use super::values::Source;
 use crate::side::EntityId;
 use crate::{names, types};
 
-/// How many calls at a fitting offset, users of the function and types of a caller are read.
+/// How many calls of passed pointers, users of the function and types of a caller are read.
 const CALLS_MAX: usize = 256;
 const USERS_MAX: usize = 16;
 const TYPES_MAX: usize = 512;
@@ -26,7 +26,17 @@ const POINTER_LEN: u64 = 8;
 const LOAD_DISTANCE: usize = 8;
 
 pub(super) fn early_calls(phases: &Phases<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
-    let program = phases.program;
+    let mut found = calls(phases.program, function, &|caller| phases.of(caller, Paths::All).is_some());
+    found.retain(|(caller, site)| phases.at(*caller, *site, Paths::All).is_some());
+    found
+}
+
+/// The calls in the functions that `counts` accepts.
+pub(super) fn calls(
+    program: &Program<'_, '_>,
+    function: EntityId,
+    counts: &dyn Fn(EntityId) -> bool,
+) -> Vec<(EntityId, Site)> {
     let Some(debug) = program.debug else { return Vec::new() };
     let offsets = offsets(program, function);
     let all = || program.index().member_calls.iter();
@@ -35,17 +45,19 @@ pub(super) fn early_calls(phases: &Phases<'_, '_>, function: EntityId) -> Vec<(E
     let passed = all().filter(|call| is_of_trait && call.offset.is_none()).take(CALLS_MAX);
     let calls =
         direct.chain(passed.filter_map(|call| Some((call, passed_from(program, call.caller, &offsets)?))));
-    let early = calls.take(CALLS_MAX).filter_map(|(call, offset)| {
-        phases.of(call.caller, Paths::All)?;
-        let site = program.graph(call.caller).at(call.address)?;
-        phases.at(call.caller, site, Paths::All).filter(|_| !drops(program, call.caller, site, offset))?;
+    let fitting = calls.filter(|(call, _)| counts(call.caller)).filter_map(|(call, offset)| {
+        let site = program
+            .graph(call.caller)
+            .at(call.address)
+            .filter(|site| !drops(program, call.caller, *site, offset))?;
         let method = Method { program, debug, function, offset };
         method.is_known_to(call.caller).unwrap_or(true).then_some((call.caller, site))
     });
-    early.collect()
+    fitting.collect()
 }
 
 /// Whether a call drops a `dyn` value of Rust. Its table begins with that function, or with null if there is none.
+/// The size follows, which the caller reads next in order to free the value.
 fn drops(program: &Program<'_, '_>, caller: EntityId, site: Site, offset: u64) -> bool {
     let code = &program.graph(caller).code;
     let tests_pointer = |one: &Instruction| {
@@ -54,6 +66,7 @@ fn drops(program: &Program<'_, '_>, caller: EntityId, site: Site, offset: u64) -
     program.side.has_rust
         && offset == 0
         && code[site.saturating_sub(LOAD_DISTANCE)..site].iter().any(tests_pointer)
+        && code[site..].iter().take(2 * LOAD_DISTANCE).any(|one| member_offset(one) == Some(POINTER_LEN))
 }
 
 /// The one of the `offsets` from which a caller loads a pointer just before it calls a function.

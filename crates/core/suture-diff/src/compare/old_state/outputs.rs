@@ -163,10 +163,62 @@ impl Version<'_, '_> {
         }
         if program.has_result(self.function) {
             let returned: Vec<_> = values.returned.iter().copied().collect();
-            add((Sink::Result, Part::Offset(0)), None, self.constants(&returned), true);
+            let is_computed =
+                returned.iter().any(|source| !matches!(source, Source::Number(_) | Source::Slot(_)));
+            add((Sink::Result, Part::Offset(0)), None, self.constants(&returned), is_computed);
         }
         found
     }
+}
+
+/// Removes constants that have got into an old output only because the compiler reuses a slot of the frame.
+///
+/// Such an output mixes the results of several calls. The new one lacks some of them, although both versions make those
+/// calls equally often, and it has no other constants instead.
+pub(super) fn drop_strays(before: &mut Outputs, after: &Outputs, versions: [Version<'_, '_>; 2]) {
+    let calls = |version: Version<'_, '_>, name: &str| {
+        version
+            .program
+            .graph(version.function)
+            .calls
+            .keys()
+            .filter(|site| version.callee(**site) == name)
+            .count()
+    };
+    let is_still_called = |constant: &Constant| {
+        let Constant::Named(name) = constant else { return false };
+        let [old, new] = versions.map(|version| calls(version, name));
+        old == new && old > 0
+    };
+    let is_named = |constant: &&Constant| matches!(constant, Constant::Named(_));
+    for (key, was) in before {
+        let Some(is) = after.get(key).filter(|is| is.constants.is_subset(&was.constants)) else { continue };
+        let mut lost = was.constants.difference(&is.constants).filter(is_named).peekable();
+        if lost.peek().is_some() && lost.all(is_still_called) && is.constants.iter().any(|own| is_named(&own))
+        {
+            was.constants.clone_from(&is.constants);
+        }
+    }
+}
+
+/// The sinks in which one plain constant gives way to another, as when a default changes, each with its offset.
+pub(super) fn defaults(before: &Outputs, after: &Outputs, new: Version<'_, '_>) -> Vec<(Sink, i64)> {
+    let Version { program, function, .. } = new;
+    let is_plain = |output: &Output| !output.is_computed && output.constants.len() == 1;
+    // Rust returns its errors through an argument or in a box.
+    let may_be_error = |output: &Output| {
+        names::is_rust(program.side.entity(function).name)
+            && output.sites.iter().any(|site| program.graph(function).can_skip(*site))
+    };
+    let replaced = after.iter().filter_map(|(key, is)| {
+        let (sink, Part::Offset(offset)) = *key else { return None };
+        let differs = match before.get(key) {
+            Some(was) => is_plain(was) && was.constants != is.constants,
+            None => sink == Sink::Allocation && !is.constants.contains(&Constant::Plain(Source::Number(0))),
+        };
+        (differs && is_plain(is) && !may_be_error(is)).then_some((sink, offset))
+    });
+    replaced.collect()
 }
 
 /// The sinks that get other values from the `new` version, each with an offset that differs.
@@ -182,7 +234,7 @@ pub(super) fn differing(before: &Outputs, after: &Outputs, new: Version<'_, '_>)
                 (matches!(part, Part::Offset(_)) || !is.constants.is_empty())
                     && (*sink == Sink::Allocation || is.sites.iter().any(|site| !graph.can_skip(*site)))
             }
-            (Some(was), None) => !was.is_computed,
+            (Some(was), None) => !was.is_computed && *sink != Sink::Result,
             (None, None) => false,
         };
         if differs {

@@ -156,7 +156,7 @@ impl<'a, 'd> Phases<'a, 'd> {
         };
         let build = program.side.build;
         !build.is_dynamic()
-            || program.index().imports.iter().any(|(name, _)| may_wait(name))
+            || !program.index().importers(&may_wait).is_empty()
             || build.slots().values().any(is_foreign)
             || !program.returns(Target::Local(main))
             || !program.loops(main).is_empty()

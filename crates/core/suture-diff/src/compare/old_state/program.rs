@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl};
-use suture_elf::BuildKind;
 use suture_elf::debug::DebugInfo;
+use suture_elf::{BuildKind, Slot};
 
 use super::graph::{Graph, Site};
 use super::index::{Index, Target};
@@ -85,7 +85,7 @@ impl<'a, 'd> Program<'a, 'd> {
     /// The functions that refer to an imported or a linked function whose name `is_meant` accepts.
     pub(super) fn users_of(&self, is_meant: &dyn Fn(&str) -> bool) -> Vec<EntityId> {
         let index = self.index();
-        let importing = index.imports.iter().filter(|(name, _)| is_meant(name)).map(|(_, user)| *user);
+        let importing = index.importers(is_meant).into_iter();
         let linked = (0..).zip(&self.side.entities).filter(|(_, entity)| is_meant(entity.name));
         importing.chain(linked.flat_map(|(id, _)| index.users(id))).collect()
     }
@@ -138,6 +138,11 @@ impl<'a, 'd> Program<'a, 'd> {
         }
     }
 
+    /// The targets of the direct calls of a function, one for each call.
+    pub(super) fn local_callees(&self, function: EntityId) -> Vec<EntityId> {
+        self.graph(function).calls.keys().filter_map(|site| self.local_callee(function, *site)).collect()
+    }
+
     /// The functions that a call may reach: its target, or those whose addresses are in the variable that it reads.
     pub(super) fn callees(&self, function: EntityId, site: Site) -> Vec<EntityId> {
         if self.graph(function).calls.get(&site) != Some(&None) {
@@ -183,6 +188,12 @@ impl<'a, 'd> Program<'a, 'd> {
                 .dynamic_symbols()
                 .iter()
                 .any(|symbol| symbol.section.is_some() && symbol.address == address)
+    }
+
+    /// Whether a function is imported from a library other than the C and C++ runtimes.
+    pub(super) fn is_foreign(&self, name: &str) -> bool {
+        let is_it = |slot: &Slot<'_>| matches!(slot, Slot::Import(import, _) if import.name == name && !library::is_of_toolchain(*import));
+        self.side.build.slots().values().any(is_it)
     }
 
     /// Whether a function has a result. Without one, its result register holds some leftover.
@@ -250,9 +261,8 @@ impl<'a, 'd> Program<'a, 'd> {
             library::waits_for_event(name) || wait == Wait::EventOrInput && library::reads_input(name)
         };
         let find = || {
-            let (known, index) = (Memo::new(), self.index());
-            let imports = index.imports.iter().filter(|(name, _)| known.get(*name, || blocks(name)));
-            let mut first: Vec<_> = imports.map(|(_, user)| *user).collect();
+            let index = self.index();
+            let mut first = index.importers(&blocks);
             if first.is_empty() {
                 // The C library is linked statically.
                 first.extend(

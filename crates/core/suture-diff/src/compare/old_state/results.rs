@@ -2,15 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::arguments::{Escape, stored_by_call};
 use super::callbacks;
 use super::graph::Site;
-use super::kept::{Exit, Holder, Product, Search, stored_by_call};
+use super::kept::{Exit, Holder, Product, Search};
 use super::lazy::{self, Region};
 use super::library;
-use super::outputs::{Constant, Outputs, Sink, Version, differing};
+use super::outputs::{Constant, Outputs, Sink, Version, defaults, differing, drop_strays};
 use super::phases::{Paths, Phase, Phases};
 use super::values::Source;
 use crate::side::EntityId;
+
+/// A setter of an unknown library may take an object, an option and a value.
+const SETTER_ARITY: usize = 3;
 
 /// Results of old code that stay in use.
 pub(super) struct Stale {
@@ -36,7 +40,8 @@ impl Change<'_, '_> {
         if let Some(stale) = self.early().or_else(|| self.lazy()).or_else(|| self.applied()) {
             return Some(stale);
         }
-        let (before, after) = (self.old.outputs(&|_| true), self.new.outputs(&|_| true));
+        let (mut before, after) = (self.old.outputs(&|_| true), self.new.outputs(&|_| true));
+        drop_strays(&mut before, &after, [self.old, self.new]);
         let sinks = differing(&before, &after, self.new);
         let initialises =
             has_new_layout && sinks.keys().any(|sink| matches!(sink, Sink::Allocation | Sink::Argument(_)));
@@ -46,7 +51,8 @@ impl Change<'_, '_> {
             .or_else(|| self.configured())
             .or_else(|| self.registered())
             .or_else(|| self.unregistered())
-            .or_else(|| self.kept(&sinks));
+            .or_else(|| self.kept(&sinks))
+            .or_else(|| self.kept_default(&before, &after));
         let name = |id| self.old.program.name(id);
         let (why, variable) = match holder {
             Some(Holder::Variable(id)) => (format!("makes values that are kept in {}", name(id)), Some(id)),
@@ -135,7 +141,13 @@ impl Change<'_, '_> {
         let settings = |version: Version<'_, '_>| -> BTreeSet<_> {
             let Version { program, function, .. } = version;
             let setting = |site: &Site| {
-                let arity = library::configures(program.callee(function, *site))?;
+                let name = program.callee(function, *site);
+                let is_setter = || {
+                    program.local_callee(function, *site).is_none()
+                        && library::is_named_like_setter(name)
+                        && program.is_foreign(name)
+                };
+                let arity = library::configures(name).or_else(|| is_setter().then_some(SETTER_ARITY))?;
                 let values = program.values(function);
                 Some((version.callee(*site), version.passed(&values.calls.get(site)?.arguments[..arity])))
             };
@@ -193,15 +205,24 @@ impl Change<'_, '_> {
             }
             let mut numbers = (0..call.arguments.len())
                 .filter(|at| !self.old.passed(&call.arguments[*at..=*at]).is_empty());
-            let (id, _) = numbers.find_map(|number| {
-                program.variable_behind(&stored_by_call(program, function, *site, number, 1))
-            })?;
             let is_dropped = |constant: &Constant| {
                 matches!(constant, Constant::Plain(Source::Address(_)))
                     && now.iter().all(|(_, others)| !others.contains(constant))
             };
-            (passed.iter().any(is_dropped) || self.phases.at(function, *site, Paths::Any).is_some())
-                .then_some(Holder::Variable(id))
+            let is_early = || self.phases.at(function, *site, Paths::Any).is_some();
+            let stored = |number, depth| {
+                program.variable_behind(&stored_by_call(program, function, *site, number, depth))
+            };
+            if let Some((id, _)) = numbers.clone().find_map(|number| stored(number, 1)) {
+                return (passed.iter().any(is_dropped) || is_early()).then_some(Holder::Variable(id));
+            }
+            let is_kept = |number: usize| {
+                self.old.passed(&call.arguments[number..=number]).iter().any(is_dropped)
+                    && is_early()
+                    && (stored(number, 0).is_some()
+                        || Escape::new(program).of_argument(function, *site, number, 0))
+            };
+            numbers.any(is_kept).then_some(Holder::Unknown)
         })
     }
 
@@ -260,6 +281,24 @@ impl Change<'_, '_> {
         let mut stores =
             values.stores.iter().filter(|store| sites.contains(&store.site) && !store.is_update());
         stores.find_map(|store| Search::new(self.phases).cache(function, store.site, store))
+    }
+
+    /// The holder of an old default.
+    fn kept_default(&self, before: &Outputs, after: &Outputs) -> Option<Holder> {
+        let Version { program, function, .. } = self.old;
+        let mut search = Search::for_default(self.phases);
+        defaults(before, after, self.new).into_iter().find_map(|(sink, offset)| match sink {
+            Sink::Result => search.of_exit(function, Exit::Result, Product::Setting, 0),
+            Sink::Argument(number) => {
+                search.of_exit(function, Exit::Argument(number, offset), Product::Object, 0)
+            }
+            Sink::Variable(_) => None,
+            Sink::Allocation => {
+                let graph = program.graph(function);
+                let mut sites = graph.calls.keys().filter(|site| program.allocates(function, **site));
+                sites.find_map(|site| search.of_allocation(function, *site, 0))
+            }
+        })
     }
 
     fn kept(&self, sinks: &BTreeMap<Sink, i64>) -> Option<Holder> {

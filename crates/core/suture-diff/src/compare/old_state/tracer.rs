@@ -9,6 +9,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use iced_x86::{
     FlowControl, Instruction, InstructionInfoFactory, InstructionInfoOptions, Mnemonic, OpKind, Register,
 };
+use rustc_hash::FxHashMap;
 
 use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
@@ -49,7 +50,7 @@ struct Tracer<'t, 'b, 'd> {
     graph: &'t Graph<'d>,
     has_frame_pointer: bool,
     sets: Vec<Value>,
-    numbers: BTreeMap<Value, Set>,
+    numbers: FxHashMap<Value, Set>,
     /// Recent unions with their operands, by a hash of the operands.
     unions: Vec<[Set; 3]>,
     /// The last operand that each instruction has read from memory or from itself.
@@ -71,7 +72,7 @@ pub(super) fn trace<'d>(side: &Side<'_, 'd>, graph: &Graph<'d>) -> Values {
         graph,
         has_frame_pointer: graph.code[graph.entry..].windows(2).take(4).any(sets_up_frame),
         sets: vec![Vec::new()],
-        numbers: BTreeMap::from([(Vec::new(), EMPTY)]),
+        numbers: FxHashMap::from_iter([(Vec::new(), EMPTY)]),
         unions: vec![[EMPTY; 3]; UNIONS_LEN],
         operands: vec![None; graph.code.len()],
         slots: BTreeMap::new(),
@@ -186,6 +187,7 @@ impl Tracer<'_, '_, '_> {
         let value = |set: Set| self.sets[set as usize].clone();
         let mut found =
             Values { stacks: self.stacks.values().copied().map(value).collect(), ..Values::default() };
+        found.in_frame = self.slots.values().copied().flat_map(value).collect();
         for (site, (base, offset, stored)) in &self.stores {
             let index = number_of(self.graph.code[*site].memory_index()).zip(before[*site].as_ref());
             found.stores.push(Store {

@@ -13,7 +13,7 @@ pub(super) type Place = (EntityId, i64);
 pub(super) const THREAD: EntityId = EntityId::MAX;
 
 /// One origin of a value. A value with too many loses the last ones.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Source {
     Argument(usize),
     Result(Site),
@@ -61,6 +61,8 @@ pub(super) struct Values {
     /// The operands of the comparison on which an instruction depends.
     pub(super) tests: BTreeMap<Site, Value>,
     pub(super) returned: BTreeSet<Source>,
+    /// All that it stores in its own frame.
+    pub(super) in_frame: Vec<Source>,
     /// The values that it moves into the stack pointer.
     pub(super) stacks: Vec<Value>,
 }

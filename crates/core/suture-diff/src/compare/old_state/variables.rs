@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use iced_x86::{ConditionCode, Instruction};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
+use super::arguments::{Escape, stored_by_call};
 use super::graph::Site;
 use super::index::{Target, operand_address, reads_memory};
-use super::kept::stored_by_call;
 use super::lazy::compared;
 use super::outputs::Version;
 use super::phases::{Paths, Phases};
@@ -150,11 +150,12 @@ pub(super) fn moved(program: &Program<'_, '_>, table: EntityId) -> Option<Refusa
             numbers.any(|number| {
                 let pointers = stored_by_call(program, *user, *site, number, 0);
                 pointers.iter().any(|pointer| !matches!(pointer, Source::Frame(_)))
+                    || Escape::new(program).of_argument(*user, *site, number, 0)
             })
         })
     })?;
     let message =
-        format!("its elements have moved, and a callee of {} keeps pointers to them", program.name(user));
+        format!("its elements have moved, and a callee of {} may keep pointers to them", program.name(user));
     let help = "leave the elements where they are, or restart with the new build";
     Some(data::refusal(RefusalCode::InitialiserChanged, program.side.entity(table), &message, help))
 }

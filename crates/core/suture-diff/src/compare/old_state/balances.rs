@@ -1,0 +1,171 @@
+//! Finds a count that the fix makes one function raise and another lower, such as that of references or connections.
+//!
+//! New code would lower it for work that old code began without raising it. The same holds for the words of a lock that
+//! is compiled into both functions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use iced_x86::{Instruction, Mnemonic, OpKind};
+
+use super::graph::{Graph, Site};
+use super::members::{Location, location};
+use super::outputs::Version;
+use super::results::Change;
+use crate::names;
+
+/// A callee of at most so many bytes counts as a part of its caller, as `get` and `put` do.
+const HELPER_LEN_MAX: u64 = 128;
+/// How many instructions may lie between the load and the store of `count++`.
+const UPDATE_LEN: usize = 8;
+/// How far apart the words of one lock may be, in bytes.
+const LOCK_LEN: u64 = 8;
+
+/// A member or a variable. One that the fix adds has its id in the new build.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Word {
+    is_new: bool,
+    location: Location,
+}
+
+fn word(version: Version<'_, '_>, instruction: &Instruction) -> Option<Word> {
+    let live = location(version, instruction);
+    let location = live.or_else(|| location(Version { to_old: &Some, ..version }, instruction))?;
+    Some(Word { is_new: live.is_none(), location })
+}
+
+/// What a fix changes about the counts and atomic words of one function.
+#[derive(Default)]
+pub(super) struct Balance {
+    /// For each count, 1 if the function begins to raise it or ceases to lower it, and -1 for the opposite.
+    counts: BTreeMap<Word, i32>,
+    /// The words that only one version changes atomically, and then waits for.
+    acquired: BTreeSet<Word>,
+    /// The words that only one version writes, without waiting.
+    released: BTreeSet<Word>,
+}
+
+impl Balance {
+    pub(super) fn of(change: &Change<'_, '_>) -> Self {
+        // In Rust, a count or a lock that outlives a call is held by a value, whose type would change.
+        if names::is_rust(change.old.program.side.entity(change.old.function).name) {
+            return Self::default();
+        }
+        let versions = [change.old, change.new];
+        let [before, after] = versions.map(directions);
+        let direction = |all: &BTreeMap<Word, i32>, count| all.get(count).copied().unwrap_or(0);
+        let counts = before
+            .keys()
+            .chain(after.keys())
+            .map(|count| (*count, direction(&after, count) - direction(&before, count)));
+        let [[took, wrote], [takes, writes]] = versions.map(words);
+        Self {
+            counts: counts.filter(|(_, change)| *change != 0).collect(),
+            acquired: &took ^ &takes,
+            released: &wrote ^ &writes,
+        }
+    }
+
+    pub(super) fn depends_on(&self, other: &Self) -> bool {
+        let is_near = |a: &Word, b: &Word| {
+            (a.is_new, a.location.0) == (b.is_new, b.location.0)
+                && a.location.1.abs_diff(b.location.1) <= LOCK_LEN
+        };
+        self.counts
+            .iter()
+            .any(|(count, change)| *change > 0 && other.counts.get(count).is_some_and(|other| *other < 0))
+            || self.acquired.iter().any(|word| other.released.iter().any(|other| is_near(word, other)))
+    }
+}
+
+/// The counts that a function only raises (1) or only lowers (-1). One that it raises and lowers has 0.
+fn directions(version: Version<'_, '_>) -> BTreeMap<Word, i32> {
+    let Version { program, function, .. } = version;
+    let helpers = program
+        .local_callees(function)
+        .into_iter()
+        .filter(|id| program.side.entity(*id).size <= HELPER_LEN_MAX);
+    let mut steps = BTreeSet::new();
+    for graph in helpers.chain([function]).map(|id| program.graph(id)) {
+        let sites = 0..graph.code.len();
+        steps.extend(sites.filter_map(|site| {
+            let step = step(&graph.code[..=site])?;
+            Some((word(version, &graph.code[site])?, step))
+        }));
+    }
+    let mut found = BTreeMap::new();
+    for (count, step) in steps {
+        *found.entry(count).or_default() += step;
+    }
+    found
+}
+
+/// The 1 or -1 that the last instruction adds to memory outside the frame.
+fn step(code: &[Instruction]) -> Option<i32> {
+    let (last, before) = code.split_last()?;
+    if last.op0_kind() != OpKind::Memory || (last.memory_displacement64() as i64) < 0 {
+        return None;
+    }
+    let recent = || before.iter().rev().take(UPDATE_LEN);
+    let source = || {
+        recent().find(|one| {
+            one.op0_register() == last.op1_register()
+                && !matches!(one.mnemonic(), Mnemonic::Test | Mnemonic::Cmp)
+        })
+    };
+    let loads = |one: &Instruction| {
+        (one.mnemonic(), one.op1_kind()) == (Mnemonic::Mov, OpKind::Memory)
+            && one.memory_displacement64() == last.memory_displacement64()
+    };
+    let amount = match (last.mnemonic(), last.op1_kind()) {
+        (Mnemonic::Xadd, _) => source()?.try_immediate(1).ok()? as i32,
+        (Mnemonic::Mov, OpKind::Register) if recent().any(loads) => added(source()?)?,
+        _ => added(last)?,
+    };
+    matches!(amount, 1 | -1).then_some(amount)
+}
+
+fn added(instruction: &Instruction) -> Option<i32> {
+    let immediate = || instruction.try_immediate(1).ok().map(|number| number as i32);
+    match instruction.mnemonic() {
+        Mnemonic::Inc => Some(1),
+        Mnemonic::Dec => Some(-1),
+        Mnemonic::Add => immediate(),
+        Mnemonic::Sub => immediate()?.checked_neg(),
+        Mnemonic::Lea => Some(instruction.memory_displacement64() as i32),
+        _ => None,
+    }
+}
+
+/// The words that a function changes atomically before it waits for a lock, and those that it writes if it never waits.
+fn words(version: Version<'_, '_>) -> [BTreeSet<Word>; 2] {
+    let Version { program, function, .. } = version;
+    let graph = program.graph(function);
+    let is_atomic = |one: &&Instruction| one.has_lock_prefix() || one.mnemonic() == Mnemonic::Xchg;
+    let atomic: BTreeSet<_> =
+        graph.code.iter().filter(is_atomic).filter_map(|one| word(version, one)).collect();
+    let blocks = |site: &Site| {
+        matches!(graph.code[*site].mnemonic(), Mnemonic::Pause | Mnemonic::Syscall)
+            || matches!(program.callee(function, *site), "syscall" | "sched_yield")
+    };
+    if !atomic.is_empty()
+        && program.loops(function).iter().any(|sites| sites.iter().any(blocks) || spins(&graph, sites))
+    {
+        return [atomic, BTreeSet::new()];
+    }
+    let values = program.values(function);
+    [
+        BTreeSet::new(),
+        values.stores.iter().filter_map(|store| word(version, &graph.code[store.site])).collect(),
+    ]
+}
+
+/// Whether a loop does nothing but read and compare.
+fn spins(graph: &Graph<'_>, sites: &BTreeSet<Site>) -> bool {
+    sites.iter().map(|site| &graph.code[*site]).all(|one| match one.mnemonic() {
+        Mnemonic::Mov | Mnemonic::Movzx => {
+            one.op0_kind() == OpKind::Register && one.op0_register() != one.memory_base()
+        }
+        Mnemonic::Cmp | Mnemonic::Test | Mnemonic::Nop => true,
+        _ => one.is_jcc_short_or_near(),
+    })
+}
