@@ -1,5 +1,5 @@
 # The demos. `make demo NAME=etcd` makes `etcd-demo`, and the first one is the default.
-DEMOS := redis-demo zookeeper-demo etcd-demo cometbft-demo agent-demo fleet-demo real-clients drill drill-daemons \
+DEMOS := redis-demo zookeeper-demo nats-demo etcd-demo cometbft-demo agent-demo fleet-demo real-clients drill drill-daemons \
   chain
 .PHONY: $(DEMOS)
 
@@ -12,6 +12,9 @@ redis-demo: setup ## puts security updates into a stock redis under load, and ta
 zookeeper-demo: ## rolls a security fix over three stock ZooKeeper members under load, and rolls a bad patch back (a minute after the build)
 	@scripts/setup --only gcc:gcc /usr/include/stdio.h:libc6-dev patch:patch bwrap:bubblewrap javac:default-jdk-headless mvn:maven
 	@demo/run --zookeeper good-patch bad-patch
+
+nats-demo: setup ## gives three members of a released nats-server all live fixes under load, by one propose and one approve (needs root; a quarter of an hour)
+	@programs=$$(scripts/build suture); demo/nats/run $$programs/suture $(CACHE)/nats
 
 etcd-demo: setup ## rolls a security fix over three stock etcd members under load, and rolls a bad patch back (needs root; twenty minutes, the first time)
 	@demo/run --etcd good-patch bad-patch
