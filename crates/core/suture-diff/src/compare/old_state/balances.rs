@@ -65,15 +65,18 @@ impl Balance {
         }
     }
 
-    pub(super) fn depends_on(&self, other: &Self) -> bool {
+    pub(super) fn raises_count_of(&self, other: &Self) -> bool {
+        self.counts
+            .iter()
+            .any(|(count, change)| *change > 0 && other.counts.get(count).is_some_and(|other| *other < 0))
+    }
+
+    pub(super) fn takes_lock_of(&self, other: &Self) -> bool {
         let is_near = |a: &Word, b: &Word| {
             (a.is_new, a.location.0) == (b.is_new, b.location.0)
                 && a.location.1.abs_diff(b.location.1) <= LOCK_LEN
         };
-        self.counts
-            .iter()
-            .any(|(count, change)| *change > 0 && other.counts.get(count).is_some_and(|other| *other < 0))
-            || self.acquired.iter().any(|word| other.released.iter().any(|other| is_near(word, other)))
+        self.acquired.iter().any(|word| other.released.iter().any(|other| is_near(word, other)))
     }
 }
 

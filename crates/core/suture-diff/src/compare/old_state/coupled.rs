@@ -165,7 +165,8 @@ pub(super) fn callers(
             duties.iter().filter(|(second, ..)| second != first)
         {
             if first_was.locks != first_is.locks && second_was.locks != second_is.locks
-                || !is_repaired && first_balance.depends_on(second_balance)
+                || first_balance.takes_lock_of(second_balance)
+                || !is_repaired && first_balance.raises_count_of(second_balance)
             {
                 let [a, b] = [first, second].map(|function| index.above(vec![*function], &|_| true));
                 let leads = |caller, to: &BTreeSet<EntityId>, not: &BTreeSet<EntityId>| {
