@@ -103,6 +103,9 @@ enum What {
         /// Where deltas and logs stay
         #[arg(long)]
         directory: PathBuf,
+        /// Take each release as a whole, with no option
+        #[arg(long)]
+        whole: bool,
         /// Only these jars or advisories
         names: Vec<String>,
     },
@@ -143,7 +146,7 @@ fn main() -> ExitCode {
         What::Packages { directory, names } => packages::measure(suture, directory, names),
         What::Updates { directory, names } => updates::measure(suture, directory, names),
         What::GoFixes { directory, names } => go_fixes::measure(suture, directory, names),
-        What::JvmFixes { directory, names } => jvm::fixes(suture, directory, names),
+        What::JvmFixes { directory, whole, names } => jvm::fixes(suture, directory, *whole, names),
         What::Jvm { directory } => jvm::costs(suture, directory),
         What::Cycles { count, mode } => cycles::measure(suture, *count, mode.as_deref()),
     };

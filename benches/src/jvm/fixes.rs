@@ -8,8 +8,17 @@ use crate::Failure;
 const QUICK: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 
 /// Prints a row for each fix whose artifact or advisory has one of the `chosen` words, or for all. Fails if a patch went wrong.
-pub(crate) fn measure(suture: &Path, directory: &Path, chosen: &[String]) -> Result<(), Failure> {
-    let all = list()?;
+pub(crate) fn measure(
+    suture: &Path,
+    directory: &Path,
+    is_whole: bool,
+    chosen: &[String],
+) -> Result<(), Failure> {
+    let mut all = list()?;
+    for fix in all.iter_mut().filter(|_| is_whole) {
+        fix.classes.clear();
+        fix.choices.clear();
+    }
     let is_named = |fix: &Fix, name: &String| fix.artifact.contains(name) || fix.advisory.contains(name);
     if let Some(unknown) = chosen.iter().find(|name| !all.iter().any(|fix| is_named(fix, name))) {
         return Err(format!("{SOURCES}/fixes.toml has no `{unknown}`").into());

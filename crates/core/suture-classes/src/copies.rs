@@ -1,6 +1,6 @@
 //! Recognises the old code of a patch in another jar, even if shading has moved it to another package.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use sha2::{Digest as _, Sha256};
@@ -8,6 +8,9 @@ use suture_classfile::{Class, Instruction, Method, Value};
 use suture_delta::Delta;
 
 use crate::jar::{Jar, ReaderAt};
+
+/// A method of fewer instructions may be the same in two unrelated classes of one name.
+const DISTINCT_LEN: usize = 16;
 
 /// For each class that a patch changes, a digest of each method that it replaces.
 pub type Prints = BTreeMap<String, Vec<String>>;
@@ -23,10 +26,11 @@ pub fn prints(delta: &Delta) -> Prints {
     hosts.collect()
 }
 
-/// The classes of a jar that still have the old code. A copy must have most of it, and no method that differs.
+/// The classes of a jar that still have the old code. One long method shows that, or else most of the short ones.
 pub fn find<R: ReaderAt>(jar: &Jar<R>, prints: &Prints) -> Vec<String> {
     // By what shading has put in place of the beginning of the package: the classes, and how many methods are the old ones.
     let mut copies = BTreeMap::<&str, Option<(Vec<String>, usize)>>::new();
+    let mut found = BTreeSet::new();
     for (host, wanted) in prints {
         let end = format!("/{}.class", host.rsplit('/').next().unwrap_or_default());
         for path in jar.names().filter(|path| path.ends_with(&end)) {
@@ -37,6 +41,17 @@ pub fn find<R: ReaderAt>(jar: &Jar<R>, prints: &Prints) -> Vec<String> {
                 continue;
             };
             let own: Vec<_> = class.methods.iter().map(print).collect();
+            let is_distinct = |method: &Method| {
+                method.code.as_ref().is_some_and(|code| code.instructions.len() >= DISTINCT_LEN)
+            };
+            if class
+                .methods
+                .iter()
+                .zip(&own)
+                .any(|(method, print)| is_distinct(method) && wanted.contains(print))
+            {
+                found.insert(name.to_owned());
+            }
             let copy = copies.entry(start).or_insert_with(|| Some(Default::default()));
             *copy = copy.take().filter(|_| wanted.iter().all(|one| own.contains(one))).map(
                 |(mut names, count)| {
@@ -47,12 +62,10 @@ pub fn find<R: ReaderAt>(jar: &Jar<R>, prints: &Prints) -> Vec<String> {
         }
     }
     let total: usize = prints.values().map(Vec::len).sum();
-    copies
-        .into_values()
-        .flatten()
-        .filter(|(_, count)| 2 * count > total)
-        .flat_map(|(names, _)| names)
-        .collect()
+    found.extend(
+        copies.into_values().flatten().filter(|(_, count)| 2 * count > total).flat_map(|(names, _)| names),
+    );
+    found.into_iter().collect()
 }
 
 /// No package shows in it.

@@ -4,11 +4,13 @@ use suture_change::{DataAction, Options};
 use suture_classfile::access::ENUM;
 use suture_classfile::descriptor::{parameter_slots, slots, split};
 use suture_classfile::opcode::{
-    GETFIELD, GETSTATIC, INVOKESTATIC, NEW, NEWARRAY, PUTFIELD, PUTSTATIC, RETURN,
+    ANEWARRAY, CHECKCAST, GETFIELD, GETSTATIC, INVOKESTATIC, NEW, NEWARRAY, PUTFIELD, PUTSTATIC, RETURN,
 };
 use suture_classfile::{Class, Code, Instruction, Member, Type, shown};
 
 use crate::names::{self, INITIALISER};
+
+const AASTORE: u8 = 83;
 
 /// The statements that the fix adds. `None` if it changes what the old initialiser has done.
 pub(crate) fn added_statements(old: &Class, new: &Class, options: &Options) -> Option<Code> {
@@ -88,7 +90,30 @@ fn set_field(statement: &Code) -> Option<&Member> {
 }
 
 fn of(class: &Class) -> Vec<Code> {
-    class.method(INITIALISER, "()V").and_then(|own| own.code.as_ref()).map(statements).unwrap_or_default()
+    let mut all = class
+        .method(INITIALISER, "()V")
+        .and_then(|own| own.code.as_ref())
+        .map(statements)
+        .unwrap_or_default();
+    // Compilers differ in whether they cast an array literal to its own type.
+    for statement in all.iter_mut().filter(|statement| statement.frames.is_empty()) {
+        if let [
+            _,
+            Instruction::Type(ANEWARRAY, element),
+            ..,
+            Instruction::Plain(AASTORE),
+            Instruction::Type(CHECKCAST, array),
+            _,
+        ] = &statement.instructions[..]
+            && *array == format!("[L{element};")
+            && statement.instructions.iter().all(|step| step.clone().targets().is_empty())
+        {
+            let cast = statement.instructions.len() - 2;
+            statement.instructions.remove(cast);
+            statement.move_places(|place| place - usize::from(place > cast));
+        }
+    }
+    all
 }
 
 fn statements(code: &Code) -> Vec<Code> {

@@ -49,6 +49,6 @@ mod versions;
 pub use calls::calls_changed_code;
 pub use compare::{Input, compare};
 pub use contents::Contents;
-pub use linkage::link_conditions;
+pub use linkage::{closed_jar_conditions, link_conditions};
 pub use state::ChangedResults;
 pub use successors::with_fresh_names;

@@ -10,7 +10,7 @@ use suture_delta::jvm::{Condition, Fact};
 
 use crate::contents::Contents;
 use crate::findings::Findings;
-use crate::jar::Jar;
+use crate::jar::{Jar, ReaderAt};
 use crate::names::{self, CONSTRUCTOR, SUFFIX_START, package};
 use crate::versions::Versions;
 
@@ -35,7 +35,42 @@ pub(crate) fn check(jars: [&Jar<&[u8]>; 2], versions: &Versions<'_>, findings: &
             }
         }
     }
+    versions.changed_classes().for_each(|class| introspection(versions, class, findings));
     descriptors(jars, versions, findings);
+}
+
+/// An added class has no protection domain, and an old class doesn't list it as nested.
+fn introspection(versions: &Versions<'_>, class: &Class, findings: &mut Findings<'_>) {
+    let codes = class.methods.iter().flat_map(|method| &method.code);
+    for pair in codes.flat_map(|code| code.instructions.windows(2)) {
+        let (subject, asked) = match pair {
+            [Instruction::Load(Value::Class(name)), Instruction::Member(_, asked)] => (name, asked),
+            [Instruction::Member(_, call), Instruction::Member(_, asked)] if call.name == "getClass" => {
+                (&class.name, asked)
+            }
+            _ => continue,
+        };
+        let is_about_nesting = asked.name.starts_with("getEnclosing") || asked.name == "getDeclaringClass";
+        if (asked.name == "getProtectionDomain"
+            || is_about_nesting && versions.old.contains_key(names::outermost(subject)))
+            && versions.new.contains_key(subject)
+            && !versions.old.contains_key(subject)
+        {
+            let message =
+                format!("it calls {} on an added class, which would give another result", asked.name);
+            findings.refuse_or_accept(UnresolvedReference, class, &names::class(&class.name), &message);
+        }
+    }
+}
+
+/// Whether a method names an interface and makes a proxy.
+fn makes_proxy(method: &Method, interface: &str) -> bool {
+    method.code.as_ref().is_some_and(|code| {
+        code.instructions
+            .iter()
+            .any(|step| matches!(step, Instruction::Load(Value::Class(name)) if name == interface))
+            && names::uses(code).iter().any(|(_, used)| used.name == "newProxyInstance")
+    })
 }
 
 fn virtual_method(versions: &Versions<'_>, class: &Class, method: &Method, findings: &mut Findings<'_>) {
@@ -54,6 +89,12 @@ fn virtual_method(versions: &Versions<'_>, class: &Class, method: &Method, findi
             &symbol,
             "is new, and a proxy of its type does not pass it on",
         );
+    }
+    if class.is_interface()
+        && versions.new.values().flat_map(|user| &user.methods).any(|user| makes_proxy(user, &class.name))
+    {
+        let message = "it is new, and the proxies that the jar makes of its type would lack it";
+        findings.refuse_or_accept(UnresolvedReference, class, &symbol, message);
     }
     for above in versions.supertypes(&versions.new, &class.name) {
         if !versions.new.contains_key(&above) && !above.starts_with("java/") {
@@ -159,6 +200,10 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
         // A loader that has closed the jar finds only the classes that it has loaded.
         let inside = new_types(class, old.iter().find(|host| host.name == class.name));
         let inside = inside.filter(|name| contents.has(&shown(name)));
+        // The check loads a host that added classes extend. Otherwise they would be missing while a thread loads it.
+        let is_extended =
+            classes.hosts.iter().any(|host| host.name == shown(&class.name) && !host.after_load.is_empty());
+        let inside = inside.chain(is_extended.then_some(&*class.name));
         for name in outside.filter(|name| !new.contains_key(*name)).chain(inside) {
             refuse(
                 Fact::LacksClass(shown(name)),
@@ -186,6 +231,45 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
         }
     }
     all.into_values().collect()
+}
+
+/// The conditions for a jar that its loader has closed: each class that the new calls need, however indirectly, must be loaded.
+pub fn closed_jar_conditions(delta: &Delta, jar: &Jar<impl ReaderAt>) -> Vec<Condition> {
+    let Some(classes) = delta.meta.kind.classes() else { return Vec::new() };
+    let read = |symbol| Class::read(delta.content(symbol)?).ok();
+    let hosts = classes.hosts.iter().map(|host| (read(host.old), host.new));
+    let calls = |method: &Method| -> BTreeSet<_> {
+        method.code.iter().flat_map(names::uses).map(|(_, used)| used.clone()).collect()
+    };
+    let mut pending = Vec::new();
+    for (old, new) in hosts.chain(classes.added.iter().map(|class| (None, class.content))) {
+        for method in read(new).iter().flat_map(|class| &class.methods) {
+            let before = old.as_ref().and_then(|old| old.method(&method.name, &method.descriptor));
+            pending.extend(&calls(method) - &before.map(calls).unwrap_or_default());
+        }
+    }
+    let path = |class: &str| format!("{}.class", shown(class));
+    let (mut files, mut seen, mut needed) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+    while let Some(used) = pending.pop() {
+        let class = files
+            .entry(used.owner.clone())
+            .or_insert_with(|| Class::read(&jar.read(&path(&used.owner)).ok()?).ok());
+        let Some(class) = class.as_ref().filter(|_| seen.insert(used.clone())) else { continue };
+        if let Some(method) = class.method(&used.name, &used.descriptor) {
+            needed.extend(names::types(method).filter(|name| jar.summary(&path(name)).is_some()).map(shown));
+            pending.extend(calls(method));
+        } else {
+            pending
+                .extend(class.supertypes().map(|above| names::of_class(above, &used.name, &used.descriptor)));
+        }
+    }
+    let condition = |class: String| Condition {
+        function: class.replace('/', "."),
+        why: "is needed by the new code, and its loader has closed the jar".to_owned(),
+        facts: vec![Fact::LacksClass(class)],
+        refuses: true,
+    };
+    needed.into_iter().map(condition).collect()
 }
 
 /// The classes that the JVM loads for the code of a class.

@@ -17,8 +17,6 @@ use crate::renaming::Renaming;
 use crate::state::is_logging;
 use crate::versions::{Classes, changed_pairs, lineage};
 
-/// How many calls may lie between the two methods.
-const DEPTH: usize = 3;
 /// Marks a step that so much code has that it counts only between a caller and its direct callee.
 const COMMON: &str = "common";
 
@@ -69,7 +67,7 @@ pub(crate) fn separate(
             let moved = outer.iter().filter(|(step, count)| {
                 inner.get(*step).is_some_and(|other| other.signum() != count.signum())
             });
-            let depth = moved.map(|(step, _)| if step.0 == COMMON { 1 } else { DEPTH }).max();
+            let depth = moved.map(|(step, _)| if step.0 == COMMON { 1 } else { usize::MAX }).max();
             depth.is_some_and(|depth| calls(old, caller.1, *callee, depth))
         });
         pairs.extend(callees.map(|(callee, _)| (*caller, *callee)));
@@ -147,7 +145,7 @@ fn can_be_copied(
                 .iter()
                 .all(|(class, own)| !is_numbered(own) && !is_numbered_class(&class.name))
             && names::uses(to.code.as_ref()?).iter().all(|(_, used)| used.name != "lookup")
-            && !others.any(|other| calls(new, other, callee, DEPTH)),
+            && !others.any(|other| calls(new, other, callee, usize::MAX)),
     )
 }
 
@@ -188,7 +186,7 @@ fn calls(classes: &Classes, from: &Method, (class, method): Declared<'_>, depth:
         lineage(one, &|name| classes.get(name).cloned()).iter().any(|above| above.0 == other)
     };
     let (mut level, mut seen) = (vec![from], BTreeSet::new());
-    (0..depth).any(|_| {
+    for _ in 0..depth {
         let used = level.iter().flat_map(|method| &method.code).flat_map(names::uses);
         let used: Vec<_> =
             used.map(|(_, used)| used).filter(|used| depth == 1 || seen.insert(*used)).collect();
@@ -197,12 +195,16 @@ fn calls(classes: &Classes, from: &Method, (class, method): Declared<'_>, depth:
             .filter(|_| depth > 1)
             .filter_map(|used| classes.get(&used.owner)?.method(&used.name, &used.descriptor))
             .collect();
-        used.iter().any(|used| {
+        let is_found = used.iter().any(|used| {
             used.name == method.name
                 && used.descriptor == method.descriptor
                 && (extends(&class.name, &used.owner) || extends(&used.owner, &class.name))
-        })
-    })
+        });
+        if is_found || level.is_empty() {
+            return is_found;
+        }
+    }
+    false
 }
 
 /// Live method references and reflection would keep calling the old name.

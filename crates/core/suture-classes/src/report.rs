@@ -6,14 +6,13 @@ use suture_change::critical::{self, Listing, Start};
 use suture_classfile::access::{PRIVATE, STATIC};
 use suture_classfile::opcode::{INVOKEINTERFACE, INVOKEVIRTUAL};
 use suture_classfile::{Class, Method, shown};
+use suture_delta::Report;
 use suture_delta::jvm::{Condition, Fact};
 use suture_delta::report::{AlreadyRun, ChangedFunction, DataChange, FunctionRef};
-use suture_delta::{RefusalCode, Report};
 
 use crate::findings::Findings;
 use crate::lower::Lowered;
 use crate::names::{self, CONSTRUCTOR};
-use crate::numbered::{is_numbered, is_numbered_class};
 use crate::versions::{Classes, Versions, lineage};
 
 pub(crate) fn describe(versions: &Versions<'_>, lowered: &Lowered, findings: &mut Findings<'_>) -> Report {
@@ -35,23 +34,6 @@ pub(crate) fn describe(versions: &Versions<'_>, lowered: &Lowered, findings: &mu
         });
     }
     for class in old.values() {
-        let lost =
-            new.get(&class.name).map_or(is_numbered_class(&class.name) && class.methods.len() > 1, |fixed| {
-                class.methods.iter().any(|own| {
-                    is_numbered(own)
-                        && !own.name.starts_with("access$")
-                        && fixed.method(&own.name, &own.descriptor).is_none()
-                })
-            });
-        if lost {
-            let message = "lambdas or anonymous objects that it has made earlier keep their old code, and are not counted";
-            findings.refuse_or_leave(
-                RefusalCode::UnresolvedReference,
-                Some(class),
-                &names::class(names::outermost(&class.name)),
-                message,
-            );
-        }
         let fields = new
             .get(&class.name)
             .into_iter()
@@ -100,8 +82,9 @@ pub(crate) fn describe_conditions(
                         | [Fact::Reverting, ..]
                 )
         };
-        if let Some(Condition { function, why, .. }) = group.iter().find(is_likely) {
-            findings.notes.insert(format!("a JVM may refuse the patch: {function} {why}"));
+        if let Some(Condition { function, why, facts, .. }) = group.iter().find(is_likely) {
+            let verb = if facts.is_empty() { "will" } else { "may" };
+            findings.notes.insert(format!("a JVM {verb} refuse the patch: {function} {why}"));
         }
     }
 }

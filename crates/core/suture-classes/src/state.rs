@@ -4,12 +4,15 @@
 //!  program ─► flow ─► effects ─► results, new_fields ─► conditions of the delta
 //! ```
 
+mod callbacks;
 mod callers;
+mod counts;
 mod effects;
 mod flow;
 mod idioms;
 mod new_fields;
 mod null_fields;
+mod products;
 mod program;
 mod results;
 
@@ -28,12 +31,18 @@ use crate::names::{self, INITIALISER};
 use crate::versions::Versions;
 
 /// Returns the section [`SECTION`].
-pub(crate) fn check(versions: &Versions<'_>, starts: &Starts, findings: &mut Findings<'_>) -> Vec<u8> {
+pub(crate) fn check(
+    versions: &Versions<'_>,
+    starts: &Starts,
+    removed: &[[&str; 3]],
+    findings: &mut Findings<'_>,
+) -> Vec<u8> {
     let program = Program::of(versions);
     new_fields::check(&Analysis::new(&program), starts, findings);
+    counts::check(&program, findings);
     let mut analysis = Analysis::new(&program);
     let search = results::check(&mut analysis, findings);
-    callers::section(&analysis, &search, findings)
+    callers::section(&analysis, &search, removed, findings)
 }
 
 /// Whether the objects of a type may have content that changes.

@@ -11,11 +11,17 @@ use crate::request::{Host, Patch};
 use crate::state::STATE;
 use crate::{conditions, gate, loaders, read_back, switch};
 
+/// No class file has one byte, so this makes a whole switch fail.
+const NO_CLASS: [u8; 1] = [0];
+
 /// The bytes for the JVM to take instead of `bytes`.
 pub fn file(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) -> Option<Vec<u8>> {
     let chosen = choose(jvm, loader, name, is_loaded, bytes);
     if is_loaded && jvm.flags() & GATES != 0 {
         return gate::with_prologues(chosen.as_deref().unwrap_or(bytes)).or(chosen);
+    }
+    if is_loaded && jvm.flags() & SWITCHES != 0 && gate::check(Some((jvm.hash(loader), name))).is_err() {
+        return Some(NO_CLASS.into());
     }
     chosen
 }
@@ -26,7 +32,7 @@ fn choose(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) 
     };
     let (host, hash) = (patch.hosts.get(index)?, jvm.hash(loader));
     let is_switch = is_loaded && jvm.flags() & SWITCHES != 0;
-    let is_barred = loader.is_null() || is_unfit(jvm, loader, &patch, is_loaded);
+    let is_barred = loader.is_null() || is_unfit(jvm, loader, &patch, host, is_loaded);
     let patched = if is_barred { None } else { patched(host, bytes) };
     let fits = patched.is_some();
     let first_fits = STATE.with(|state| {
@@ -54,11 +60,10 @@ fn choose(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) 
     };
     match prepared {
         Ok(()) => patched,
-        // No class file has one byte, so the whole switch fails.
         Err(Some(refusal)) if is_switch => {
             STATE
                 .with(|state| state.switching.iter_mut().for_each(|own| own.refusal = Some(refusal.clone())));
-            Some(alloc::vec![0])
+            Some(NO_CLASS.into())
         }
         Err(_) => {
             STATE.with(|state| state.miss(name));
@@ -67,13 +72,16 @@ fn choose(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) 
     }
 }
 
-/// The switch has checked the loaders that had a host. Each other one is checked with its first.
-fn is_unfit(jvm: &Jvm, loader: Object, patch: &Patch, is_loaded: bool) -> bool {
+/// Checks a loader with its first host. If that was loaded before the switch, the switch has checked that the new code links.
+fn is_unfit(jvm: &Jvm, loader: Object, patch: &Patch, host: &Host, is_loaded: bool) -> bool {
     let key = (jvm.hash(loader), patch.id.clone());
-    let is_first = !is_loaded && !STATE.with(|state| state.round.fits.contains_key(&key));
-    let has_failed = is_first
-        && jvm.flags() & CHECKS == 0
-        && jvm.with_flag(CHECKS, || loaders::is_unfit(&jvm.scope(), loader, patch));
+    let is_first = !STATE.with(|state| state.round.fits.contains_key(&key));
+    let fails = || {
+        let jvm = &jvm.scope();
+        loaders::has_other_version(jvm, loader, patch, host)
+            || !is_loaded && loaders::is_unfit(jvm, loader, patch)
+    };
+    let has_failed = is_first && jvm.flags() & CHECKS == 0 && jvm.with_flag(CHECKS, fails);
     STATE.with(|state| {
         state.unfit.extend(has_failed.then(|| key.clone()));
         state.unfit.contains(&key)
@@ -82,22 +90,17 @@ fn is_unfit(jvm: &Jvm, loader: Object, patch: &Patch, is_loaded: bool) -> bool {
 
 /// The code of an agent that comes earlier stays.
 fn patched(host: &Host, bytes: &[u8]) -> Option<Vec<u8>> {
-    if is_old(host, bytes) {
+    if host.is_old(bytes) {
         return Some(host.new.clone());
     }
     Class::read(bytes).ok()?.with_fix(&Class::read(&host.old).ok()?, &Class::read(&host.new).ok()?)
-}
-
-fn is_old(host: &Host, bytes: &[u8]) -> bool {
-    bytes == host.old
-        || Class::read(bytes).is_ok_and(|class| Class::read(&host.old).is_ok_and(|old| class.runs_as(&old)))
 }
 
 /// The file of the old jar, for a revert. The file that `HotSpot` rebuilds can lack attributes or be malformed (JDK-8240908, JDK-8315575).
 fn original(name: &str, rebuilt: &[u8]) -> Option<Vec<u8>> {
     let leaving = STATE.with(|state| state.leaving.clone());
     let mut hosts = leaving.iter().flat_map(|patch| &patch.hosts);
-    hosts.find(|host| host.name == name && is_old(host, rebuilt)).map(|host| host.old.clone())
+    hosts.find(|host| host.name == name && host.is_old(rebuilt)).map(|host| host.old.clone())
 }
 
 /// A class has been loaded, or linked.

@@ -24,18 +24,28 @@ const JAVA_8: u16 = 52;
 /// How often the switch looks for the calls from before the prologue.
 const LOOKS: u32 = 20;
 const LOOK_INTERVAL_MICROS: u64 = 10_000;
-/// A waiting thread may hold a lock that the switch needs, so it continues in the old code after this time.
+/// A waiting thread may hold a lock that the switch needs, so it continues in the old code after this time. The switch then fails.
 const WAIT_MAX_MICROS: u64 = 5_000_000;
 const WAIT_INTERVAL_MICROS: u64 = 200;
 
 /// The number of the closed gate, or 0.
 static CLOSED: AtomicI32 = AtomicI32::new(0);
-static GATE: Lock<Gate> = Lock::new(Gate { number: 0, methods: Vec::new(), switched: BTreeSet::new() });
+static GATE: Lock<Gate> = Lock::new(Gate {
+    number: 0,
+    methods: Vec::new(),
+    classes: Vec::new(),
+    is_passed: false,
+    switched: BTreeSet::new(),
+});
 
 struct Gate {
     number: i32,
     /// Each with its class.
     methods: Vec<(String, String)>,
+    /// The classes that have the prologues, each after the hash code of its loader.
+    classes: Vec<(i32, String)>,
+    /// Whether a call has stopped waiting.
+    is_passed: bool,
     /// The numbers of the gates whose switch has succeeded.
     switched: BTreeSet<i32>,
 }
@@ -55,7 +65,9 @@ pub fn close(jvm: &Jvm, conditions: &[&Condition]) -> Result<(), String> {
         file.methods.push(Entry::new(&mut file.pool, STATIC | NATIVE, "pass", "(I)Z"));
         jvm.bind_gate(jvm.define(loader, &name, &file.write().map_err(|error| error.0)?)?)?;
     }
+    let gated = classes.iter().map(|(class, name)| (jvm.hash(jvm.loader(*class)), name.clone())).collect();
     let number = GATE.with(|gate| {
+        (gate.classes, gate.is_passed) = (gated, false);
         gate.methods = methods.iter().map(|(class, name)| ((*class).into(), (*name).into())).collect();
         gate.number = gate.number.wrapping_add(1).max(1);
         gate.number
@@ -85,6 +97,24 @@ fn earlier_call<'c>(jvm: &Jvm, conditions: &[&'c Condition]) -> Result<Option<&'
     Ok(None)
 }
 
+/// Refuses the switch if a call may have started since [`close`]: one that has stopped waiting, or one of a `class` that was loaded later.
+pub fn check(class: Option<(i32, &str)>) -> Result<(), String> {
+    const REFUSAL: &str =
+        "busy a call that must not run half of each version may have started during the switch";
+    let is_breached = CLOSED.load(Ordering::Acquire) != 0
+        && GATE.with(|gate| {
+            gate.is_passed
+                || class.is_some_and(|(loader, name)| {
+                    gate.methods.iter().any(|(owner, _)| owner == name)
+                        && !gate.classes.contains(&(loader, name.into()))
+                })
+        });
+    STATE.with(|state| match &mut state.switching {
+        Some(switching) if is_breached => Err(switching.refusal.insert(REFUSAL.into()).clone()),
+        _ => Ok(()),
+    })
+}
+
 /// Lets the waiting calls continue: in the other version of their method, or else in the one that they have entered.
 pub fn open(has_switched: bool) {
     let number = CLOSED.load(Ordering::Acquire);
@@ -99,7 +129,10 @@ pub fn pass(jvm: &Jvm, number: i32) -> bool {
     while may_wait && CLOSED.load(Ordering::Acquire) == number && system::micros() - start < WAIT_MAX_MICROS {
         system::sleep(WAIT_INTERVAL_MICROS);
     }
-    GATE.with(|gate| gate.switched.contains(&number))
+    GATE.with(|gate| {
+        gate.is_passed |= may_wait && CLOSED.load(Ordering::Acquire) == number;
+        gate.switched.contains(&number)
+    })
 }
 
 /// A class file with the prologues. `None` if a method has no room for one.

@@ -1,4 +1,4 @@
-//! Checks a class loader that loads its first host after the switch.
+//! Checks a class loader when its first host gets a patch.
 //!
 //! That host is being defined meanwhile, and loading one of its subclasses would make that fail. So only class files are read.
 
@@ -8,7 +8,7 @@ use alloc::string::String;
 use suture_classfile::Class;
 
 use crate::jvm::{Jvm, Object};
-use crate::request::{Fact, Patch};
+use crate::request::{Fact, Host, Patch};
 
 /// Whether the new code of a patch would fail to link in a loader.
 pub fn is_unfit(jvm: &Jvm, loader: Object, patch: &Patch) -> bool {
@@ -17,8 +17,22 @@ pub fn is_unfit(jvm: &Jvm, loader: Object, patch: &Patch) -> bool {
         [Fact::LacksClass(class)] => !jvm.has_file(loader, class) && jvm.find_loaded(loader, class).is_none(),
         [Fact::LacksMember(class, name, descriptor)] => files.lack(class, name, descriptor),
         [Fact::OtherLoader(class)] => jvm.parent(loader).is_some_and(|parent| jvm.has_file(parent, class)),
+        [Fact::NamedModule] => patch.hosts.iter().any(|host| jvm.has_named_module(loader, &host.name)),
+        [Fact::SecurityManager] => jvm.has_security_manager(),
         _ => false,
     })
+}
+
+/// Whether a loader has the old file of the host `first`, and another version of a second one.
+pub fn has_other_version(jvm: &Jvm, loader: Object, patch: &Patch, first: &Host) -> bool {
+    let is_old = |host: &Host| jvm.scope().file(loader, &host.name).ok().map(|file| host.is_old(&file));
+    // The switch itself compares the loaded ones.
+    let mut others = patch
+        .hosts
+        .iter()
+        .filter(|host| host.name != first.name && jvm.find_loaded(loader, &host.name).is_none());
+    // If the jar was replaced on disk, the loader's files say nothing about its classes.
+    others.any(|host| is_old(host) == Some(false)) && is_old(first) == Some(true)
 }
 
 struct Files<'f> {

@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use suture_classfile::{ClassFile, Error, Reader};
+use suture_classfile::{Class, ClassFile, Error, Reader};
 
 pub struct Request {
     /// That of the record which `suture` has read.
@@ -106,7 +106,9 @@ impl Condition {
     }
 
     pub fn is_about_state(&self) -> bool {
-        !self.refuses || self.facts.iter().any(|fact| matches!(fact, Fact::Initialised(_) | Fact::Objects(_)))
+        !self.refuses
+            || self.facts.is_empty()
+            || self.facts.iter().any(|fact| matches!(fact, Fact::Initialised(_) | Fact::Objects(_)))
     }
 
     /// The class and the name of the method, if it is about calls in progress.
@@ -139,6 +141,15 @@ pub struct Host {
     pub new: Vec<u8>,
     pub after_load: Vec<u32>,
     pub after_link: Vec<u32>,
+}
+
+impl Host {
+    /// Whether a class file has the code of the old jar.
+    pub fn is_old(&self, bytes: &[u8]) -> bool {
+        bytes == self.old
+            || Class::read(bytes)
+                .is_ok_and(|class| Class::read(&self.old).is_ok_and(|old| class.runs_as(&old)))
+    }
 }
 
 pub struct Added {

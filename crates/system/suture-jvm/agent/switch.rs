@@ -98,7 +98,7 @@ fn switch_to(jvm: &Jvm, on: &[Arc<Patch>], commit: impl FnOnce(&mut State)) -> R
     let closed = gate::close(jvm, &gated);
     let next = Round::of(if closed.is_ok() { on.into() } else { were_on.clone() });
     let before = STATE.with(|state| mem::replace(&mut state.round, next));
-    let done = closed.and_then(|()| turn(jvm, &both));
+    let done = closed.and_then(|()| turn(jvm, &both)).and_then(|micros| gate::check(None).map(|()| micros));
     let Switching { refusal, has_effect } = STATE.with(|state| state.switching.take()).unwrap_or_default();
     if done.is_ok() {
         STATE.with(|state| {

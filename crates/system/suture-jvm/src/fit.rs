@@ -28,8 +28,8 @@ impl Jvm {
             || self.sources().archives.iter().any(|archive| has_classes_of(&archive.file, delta))
     }
 
-    /// The same for the jars that its class loaders have closed. Only the agent knows those.
-    fn had_jar_of(&self, delta: &Delta) -> bool {
+    /// The file of such a jar that its class loader has closed. Only the agent knows those.
+    fn closed_jar_of(&self, delta: &Delta) -> Option<std::fs::File> {
         let hosts = delta.meta.kind.classes().into_iter().flat_map(|classes| &classes.hosts);
         let packages: BTreeSet<_> =
             hosts.map(|host| host.name.rsplit_once('/').unwrap_or_default().0.to_owned()).collect();
@@ -39,7 +39,7 @@ impl Jvm {
         };
         let answer = ask().unwrap_or_default();
         let paths = answer.strip_prefix("sources").unwrap_or_default().split(' ').filter_map(archive_of);
-        paths.filter_map(|path| self.open(Path::new(&path))).any(|file| has_classes_of(&file, delta))
+        paths.filter_map(|path| self.open(Path::new(&path))).find(|file| has_classes_of(file, delta))
     }
 
     /// Checks that a delta is for this JVM, and notes its added classes. Returns it as the agent is to get it.
@@ -51,10 +51,18 @@ impl Jvm {
     ) -> Result<(Patch, Delta), Refusal> {
         let (old, prints) = (&delta.meta.old, copies::prints(delta));
         let mut fitted = listing.with_fresh_names(delta).into_owned();
-        let classes = match &mut fitted.meta.kind {
-            Kind::Jar(classes) if self.has_jar_of(delta) || self.had_jar_of(delta) => classes,
-            _ => return Err(self.wrong_build(id, delta, &prints)),
-        };
+        let wrong_build = || self.wrong_build(id, delta, &prints);
+        let Kind::Jar(classes) = &mut fitted.meta.kind else { return Err(wrong_build()) };
+        if !self.has_jar_of(delta) {
+            let file = self.closed_jar_of(delta).ok_or_else(wrong_build)?;
+            let jars = Window::of(&file)
+                .into_iter()
+                .flat_map(|whole| whole.parts())
+                .filter_map(|(_, part)| part.jar());
+            classes
+                .conditions
+                .extend(jars.flat_map(|jar| suture_classes::closed_jar_conditions(delta, &jar)));
+        }
         classes.conditions.extend(self.stored_results(delta));
         let classes = classes.clone();
         for class in &classes.added {
@@ -106,19 +114,34 @@ impl Jvm {
 
     /// The conditions under which its other jars and directories have stored a result that the delta changes.
     fn stored_results(&self, delta: &Delta) -> Vec<Condition> {
-        let Some(results) = ChangedResults::of(delta) else { return Vec::new() };
-        let of_jar = |jar: &Jar<Window>| {
-            let paths = jar
-                .names()
-                .filter(|path| path.strip_suffix(".class").is_some_and(|name| results.is_foreign(name)));
-            let conditions = results.conditions(paths.filter_map(|path| jar.read(path).ok()));
-            conditions.iter().filter_map(|condition| serde_json::to_string(condition).ok()).collect()
-        };
-        let sections = delta.sections.iter().map(|section| digest(&section.data));
-        let found =
-            self.search(&format!("results {}", digest(sections.collect::<String>().as_bytes())), &of_jar);
-        let mut all: Vec<_> = found.iter().filter_map(|(_, text)| serde_json::from_str(text).ok()).collect();
-        all.extend(self.sources().directories.iter().flat_map(|own| results.conditions(own.class_files())));
+        let (mut all, mut seen, mut entries) =
+            (Vec::new(), BTreeSet::new(), ChangedResults::entries(delta).to_owned());
+        // Each round reads the classes that call a method of the round before.
+        while !entries.is_empty() {
+            let results = ChangedResults::of(delta, &entries);
+            let of_jar = |jar: &Jar<Window>| {
+                let paths = jar
+                    .names()
+                    .filter(|path| path.strip_suffix(".class").is_some_and(|name| results.is_foreign(name)));
+                Vec::from_iter(serde_json::to_string(
+                    &results.follow(paths.filter_map(|path| jar.read(path).ok())),
+                ))
+            };
+            let answers = self.search(
+                &format!("results {} {}", delta.meta.old.build_id, digest(entries.as_bytes())),
+                &of_jar,
+            );
+            let mut found: Vec<_> =
+                answers.iter().filter_map(|(_, text)| serde_json::from_str(text).ok()).collect();
+            found.extend(self.sources().directories.iter().map(|own| results.follow(own.class_files())));
+            entries.clear();
+            for (conditions, next) in found {
+                all.extend(conditions);
+                entries.extend(
+                    next.into_iter().filter(|entry| seen.insert(ChangedResults::subject(entry).to_owned())),
+                );
+            }
+        }
         all
     }
 }

@@ -68,12 +68,12 @@ impl Window {
         Ok(Self(Arc::new(file.try_clone()?), 0..file.metadata()?.len()))
     }
 
-    fn jar(&self) -> Option<Jar<Self>> {
+    pub(crate) fn jar(&self) -> Option<Jar<Self>> {
         Jar::open(self.clone(), self.1.end.saturating_sub(self.1.start)).ok()
     }
 
     /// A jar and the jars in it, by the rest of their paths.
-    fn parts(&self) -> Vec<(String, Self)> {
+    pub(crate) fn parts(&self) -> Vec<(String, Self)> {
         let Some(jar) = self.jar() else { return Vec::new() };
         let nested = jar.nested().map(|(name, place)| (format!("!/{name}"), Self(self.0.clone(), place)));
         [(String::new(), self.clone())].into_iter().chain(nested).collect()

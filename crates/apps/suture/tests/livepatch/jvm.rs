@@ -6,6 +6,7 @@ mod old_code;
 mod operations;
 mod other_jars;
 mod refusals;
+mod releases;
 mod rewriting;
 mod state;
 

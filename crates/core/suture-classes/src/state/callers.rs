@@ -22,12 +22,44 @@ pub(crate) const SECTION: &str = "old/results";
 /// Ends each word of the section. No name in a class file has it.
 const END: char = '\0';
 
-/// The section with the methods whose changed results other jars can get.
+/// Stands in place of the distance of a method that the fix removes.
+const REMOVED: &str = "removed";
+
+/// The section with the methods whose changed results other jars can get, and the `removed` ones.
 ///
 /// Each has seven words: a class by which it can be called, its name and descriptor, the same of the changed method, and their distance.
-pub(super) fn section(analysis: &Analysis<'_, '_>, search: &Search<'_>, findings: &Findings<'_>) -> Vec<u8> {
+pub(super) fn section(
+    analysis: &Analysis<'_, '_>,
+    search: &Search<'_>,
+    removed: &[Id<'_>],
+    findings: &Findings<'_>,
+) -> Vec<u8> {
+    let mut all = entries(analysis, search, findings, false);
+    for &method @ [class, name, descriptor] in removed {
+        if !findings.options.ignored_symbols.contains(&names::member(class, name)) {
+            let owners = analysis.program.versions.old.keys().filter(|owner| {
+                analysis.program.resolve(Side::Old, [owner, name, descriptor]) == Some(method)
+            });
+            all.extend(owners.map(|owner| entry([owner, name, descriptor], method, REMOVED)));
+        }
+    }
+    String::from_iter(all).into_bytes()
+}
+
+fn entry(method: Id<'_>, cause: Id<'_>, depth: &str) -> String {
+    [&method[..], &cause, &[depth, ""]].concat().join(&END.to_string())
+}
+
+/// If the analysis has seen only a part of its jar, the rest of a package can call a method too.
+fn entries(
+    analysis: &Analysis<'_, '_>,
+    search: &Search<'_>,
+    findings: &Findings<'_>,
+    is_part: bool,
+) -> BTreeSet<String> {
     let (program, mut all) = (analysis.program, BTreeSet::new());
-    for (method @ [class, name, descriptor], depth) in search.near.iter().map(|(id, depth)| (*id, depth)) {
+    for (method @ [class, name, descriptor], depth) in search.exported.iter().map(|(id, depth)| (*id, depth))
+    {
         let Some(access) = program.method(Side::Old, method).map(|method| method.access) else { continue };
         let causes = analysis.changed.get(name).and_then(|named| named.get(&method)).map(|own| &own.causes);
         let is_above = |other: &Class| {
@@ -39,43 +71,69 @@ pub(super) fn section(analysis: &Analysis<'_, '_>, search: &Search<'_>, findings
             program.extends(&other.name, class)
                 && program.resolve(Side::New, [&other.name, name, descriptor]) == Some(method)
         };
-        let owners = program.versions.old.values().filter(|_| access & (PUBLIC | PROTECTED) != 0);
-        for owner in
-            owners.filter(|other| other.file.access & PUBLIC != 0 && (inherits(other) || is_above(other)))
-        {
+        let is_visible = access & (PUBLIC | PROTECTED) != 0 || is_part && access & PRIVATE == 0;
+        let owners = program
+            .versions
+            .old
+            .values()
+            .filter(|other| is_visible && (is_part || other.file.access & PUBLIC != 0));
+        let owners = owners.filter(|other| inherits(other) || is_above(other)).map(|owner| &owner.name);
+        let unread = program.versions.old[class]
+            .supertypes()
+            .filter(|above| is_part && access & (STATIC | PRIVATE) == 0 && !above.starts_with("java/"));
+        for owner in owners.chain(unread) {
             for Cause { method: cause, .. } in causes.into_iter().flatten() {
                 if !findings.options.ignored_symbols.contains(&names::member(cause[0], cause[1])) {
-                    let words =
-                        [&owner.name, name, descriptor, cause[0], cause[1], cause[2], &depth.to_string()];
-                    all.insert(words.map(|word| format!("{word}{END}")).concat());
+                    all.insert(entry([owner, name, descriptor], *cause, &depth.to_string()));
                 }
             }
         }
     }
-    String::from_iter(all).into_bytes()
+    all
 }
 
 /// The methods whose results a delta changes.
 pub struct ChangedResults<'d> {
     /// Each with its cause, and their distance.
     methods: Vec<(Id<'d>, Id<'d>, usize)>,
+    removed: BTreeSet<Id<'d>>,
     own: Contents,
     /// The names of the classes, and those of the methods, as in class files.
     texts: [BTreeSet<Vec<u8>>; 2],
 }
 
 impl<'d> ChangedResults<'d> {
-    /// `None` if the delta lists none.
-    pub fn of(delta: &'d Delta) -> Option<Self> {
-        let words: Vec<_> =
-            str::from_utf8(delta.content_named(SECTION)?).ok()?.split_terminator(END).collect();
+    /// The entries of a delta. They are empty if it lists no results.
+    pub fn entries(delta: &Delta) -> &str {
+        delta.content_named(SECTION).and_then(|text| str::from_utf8(text).ok()).unwrap_or_default()
+    }
+
+    /// An entry without its distance.
+    pub fn subject(entry: &str) -> &str {
+        entry.trim_end_matches(END).rsplit_once(END).unwrap_or_default().0
+    }
+
+    /// Reads the entries of a delta, or those that [`Self::follow`] has found for it.
+    pub fn of(delta: &Delta, entries: &'d str) -> Self {
+        let words: Vec<_> = entries.split_terminator(END).collect();
         let method = |&[owner, name, descriptor, class, cause, signature, depth]: &[&'d str; 7]| {
-            ([owner, name, descriptor], [class, cause, signature], depth.parse::<u8>().unwrap_or(0).into())
+            (
+                [owner, name, descriptor],
+                [class, cause, signature],
+                depth.parse::<u8>().unwrap_or(u8::MAX).into(),
+            )
         };
         let methods: Vec<(Id<'d>, Id<'d>, usize)> = words.as_chunks().0.iter().map(method).collect();
         let bytes = |text: &str| text.chars().map(|byte| byte as u8).collect();
         let texts = [0, 1].map(|part| methods.iter().map(|(method, ..)| bytes(method[part])).collect());
-        Some(Self { methods, own: Contents::of(delta), texts })
+        let removed = words
+            .as_chunks::<7>()
+            .0
+            .iter()
+            .filter(|words| words[6] == REMOVED)
+            .map(|words| method(words).0)
+            .collect();
+        Self { methods, removed, own: Contents::of(delta), texts }
     }
 
     /// Whether a class is not of the delta's own jar.
@@ -83,8 +141,8 @@ impl<'d> ChangedResults<'d> {
         !self.own.has(class)
     }
 
-    /// The conditions under which these class files have stored such a result.
-    pub fn conditions(&self, files: impl Iterator<Item = Vec<u8>>) -> Vec<Condition> {
+    /// The conditions under which these class files have stored such a result, and an entry for each of their methods that passes one on.
+    pub fn follow(&self, files: impl Iterator<Item = Vec<u8>>) -> (Vec<Condition>, BTreeSet<String>) {
         let files = files.filter(|file| self.texts.iter().all(|texts| has_text(file, texts)));
         let classes = files.filter_map(|file| Class::read(&file).ok());
         let classes = classes.filter(|class| self.is_foreign(&shown(&class.name)));
@@ -113,6 +171,14 @@ impl<'d> ChangedResults<'d> {
             findings.refuse_if(vec![Fact::Objects(shown(class))], &names::member(class, name), why);
         }
         results::describe(&program, &search, &mut findings);
-        findings.take_conditions()
+        for class in versions.new.values() {
+            for (_, used) in names::uses_in(class)
+                .filter(|(_, used)| self.removed.contains(&[&*used.owner, &used.name, &used.descriptor]))
+            {
+                let why = format!("is removed by the fix, but {} still calls it", names::class(&class.name));
+                findings.expose_if(Vec::new(), &names::member(&used.owner, &used.name), &why);
+            }
+        }
+        (findings.take_conditions(), entries(&analysis, &search, &findings, true))
     }
 }

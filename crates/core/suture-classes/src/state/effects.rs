@@ -16,8 +16,6 @@ use crate::names::{self, CONSTRUCTOR};
 
 /// How many calls deep the effects of an added or removed call are read. Names decide below that.
 const CALLEE_DEPTH: u8 = 3;
-/// How often a change is followed around the loops of a method.
-const ROUNDS_MAX: usize = 16;
 const AALOAD: u8 = 50;
 
 /// How an instruction differs between the jars.
@@ -109,12 +107,13 @@ impl<'a, 'p> Analysis<'a, 'p> {
         let (values, results, checks, writes, effects) = Default::default();
         let mut trace =
             Trace { analysis: self, side, depth, flow, changes, values, results, checks, writes, effects };
-        for _ in 0..if depth == 0 { ROUNDS_MAX } else { 1 } {
+        loop {
             let before = trace.values.len();
             (0..flow.instructions.len())
                 .filter(|place| !flow.throws[*place])
                 .for_each(|place| trace.visit(place));
-            if trace.values.len() == before {
+            // In a callee, all instructions differ from the start.
+            if depth > 0 || trace.values.len() == before {
                 break;
             }
         }

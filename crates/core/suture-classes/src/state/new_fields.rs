@@ -17,8 +17,8 @@ use crate::findings::Findings;
 use crate::initialiser::added_statements;
 use crate::names::{self, CONSTRUCTOR, INITIALISER, SUFFIX_START};
 
-/// How many calls or fields a search follows.
-const DEPTH: usize = 3;
+/// How many calls above the reader of a field a method still counts as one. Other writers count as startup code.
+const READER_DEPTH: usize = 3;
 
 /// How the new jar uses an added field.
 #[derive(Default)]
@@ -41,9 +41,21 @@ pub(super) fn check(analysis: &Analysis<'_, '_>, starts: &Starts, findings: &mut
                 added(program, new, field, start, findings);
             }
         }
-        if let Some(code) = added_statements(old, new, findings.options)
-            && !analysis.all_effects(Side::New, &Flow::of(&code, 0), 1).writes.is_empty()
+        let Some(code) = added_statements(old, new, findings.options) else { continue };
+        let is_variable = |field: &Id<'_>| {
+            program.users(*field).iter().any(|(user, opcode)| *opcode == PUTSTATIC && user[1] != INITIALISER)
+        };
+        let read = names::uses(&code).into_iter().filter(|(opcode, _)| *opcode == GETSTATIC);
+        if let Some([class, name, _]) =
+            read.filter_map(|(_, used)| program.declaration(Side::Old, used)).find(is_variable)
         {
+            let message = format!(
+                "a new statement reads {}, which may have changed since startup",
+                names::member(class, name)
+            );
+            findings.refuse_or_accept(InitChanged, new, &names::member(&new.name, INITIALISER), &message);
+        }
+        if !analysis.all_effects(Side::New, &Flow::of(&code, 0), 1).writes.is_empty() {
             let message =
                 "a new statement changes existing state, and would only run when a new field is read";
             findings.refuse_or_leave(InitChanged, Some(new), &names::member(&new.name, INITIALISER), message);
@@ -62,8 +74,8 @@ fn added<'p>(
     let (symbol, owner) = (names::member(&class.name, name), shown(&class.name));
     let uses = uses(program, [&class.name, &field.name, &field.descriptor], start);
     let is_stated = start.is_some_and(|start| start.is_stated) || name != field.name;
-    let readers = with_callers(program, &uses.readers, &|_| true);
-    let writers = with_callers(program, &uses.writers, &|method| !program.is_kept(method));
+    let readers = with_callers(program, &uses.readers, READER_DEPTH, &|_| true);
+    let writers = with_callers(program, &uses.writers, usize::MAX, &|method| !program.is_kept(method));
     let has_run = |writer: &&Id<'p>| {
         program.method(Side::Old, **writer).is_some_and(|method| {
             method.name != INITIALISER
@@ -107,9 +119,7 @@ fn added<'p>(
     } else if supertypes.contains("java/io/Serializable") && field.access & TRANSIENT == 0 {
         "the field is new, and serialization would lose its value"
     } else {
-        // An atomic updater lists the fields too, but copies none.
-        let looks_up = |used: &Member| ["newUpdater", "getDeclaredField"].contains(&&*used.name);
-        if varies && field.access & TRANSIENT == 0 && !names::uses_in(class).any(|(_, used)| looks_up(used)) {
+        if varies && field.access & TRANSIENT == 0 {
             let why = "is new, and code that has listed the fields of its class by reflection would miss it";
             findings.expose_if(vec![Fact::Reflected(shown(&class.name))], &symbol, why);
         }
@@ -127,10 +137,14 @@ fn has_ancestor(program: &Program<'_>, class: &Class, ancestor: &str) -> bool {
 fn with_callers<'p>(
     program: &Program<'p>,
     methods: &BTreeSet<Id<'p>>,
+    depth: usize,
     is_followed: &dyn Fn(Id<'p>) -> bool,
 ) -> BTreeSet<Id<'p>> {
     let (mut all, mut last) = (methods.clone(), Vec::from_iter(methods.clone()));
-    for _ in 0..DEPTH {
+    for _ in 0..depth {
+        if last.is_empty() {
+            break;
+        }
         let callers =
             last.into_iter().filter(|method| is_followed(*method)).flat_map(|method| program.users(method));
         last = callers.map(|(caller, _)| caller).filter(|caller| all.insert(*caller)).collect();
@@ -239,14 +253,13 @@ fn captures(flow: &Flow<'_>, place: usize, object: &[usize]) -> bool {
 
 /// Whether the declared types of instance fields lead from a type to the class `owner`.
 fn may_refer_to(program: &Program<'_>, descriptor: &str, owner: &str) -> bool {
-    let mut types = BTreeSet::from([descriptor]);
-    (0..DEPTH).any(|_| {
-        let named =
-            types.iter().filter_map(|name| name.trim_start_matches('[').strip_prefix('L')?.strip_suffix(';'));
-        let classes: Vec<_> = named.filter_map(|name| program.versions.new.get(name)).collect();
+    let (mut pending, mut seen) = (vec![descriptor], BTreeSet::new());
+    while let Some(next) = pending.pop() {
+        let name = next.trim_start_matches('[').strip_prefix('L').and_then(|name| name.strip_suffix(';'));
+        let class = name.filter(|name| seen.insert(*name)).and_then(|name| program.versions.new.get(name));
         let fields =
-            classes.iter().flat_map(|class| &class.fields).filter(|field| field.access & STATIC == 0);
-        types = fields.map(|field| field.descriptor.as_str()).collect();
-        classes.iter().any(|class| class.name == owner)
-    })
+            class.into_iter().flat_map(|class| &class.fields).filter(|field| field.access & STATIC == 0);
+        pending.extend(fields.map(|field| field.descriptor.as_str()));
+    }
+    seen.contains(owner)
 }

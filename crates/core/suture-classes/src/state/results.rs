@@ -2,22 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_classfile::access::{PRIVATE, PUBLIC, STATIC};
+use suture_classfile::access::{PRIVATE, STATIC};
 use suture_classfile::descriptor::split;
-use suture_classfile::opcode::{ALOAD, GETFIELD, GETSTATIC, IRETURN, NEW, PUTFIELD, PUTSTATIC, RETURN};
-use suture_classfile::{Instruction, Method, Value, shown};
+use suture_classfile::opcode::{GETFIELD, GETSTATIC, PUTFIELD, PUTSTATIC};
+use suture_classfile::{Instruction, Method, shown};
 use suture_delta::RefusalCode::TypeLayoutChanged;
 use suture_delta::jvm::Fact;
 
 use super::effects::{Analysis, Cause, Change, Effects, Location, Root, Trace};
 use super::flow::Flow;
-use super::idioms;
 use super::null_fields::{dereferenced, is_first_set_by};
+use super::products::{class_of, copies, has_input, is_accessor, is_supplier, products_of, returns};
 use super::program::{Id, Program, Side, id, key};
+use super::{callbacks, idioms};
 use crate::findings::Findings;
 use crate::initialiser::decision;
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
 
+/// The bounds on callers apply once so many methods have been read. In a large jar, nearly all methods are callers at some distance.
+const VISITS_FREE: usize = 150;
 /// How many calls above a changed method all its callers are followed.
 const CALLER_DEPTH: usize = 6;
 /// Further up, a changed result is followed while a method has at most so many callers.
@@ -30,8 +33,6 @@ const CHECK_DEPTH: usize = 4;
 const NEAR: usize = 2;
 /// Among more callers than this at one depth, only those that may store a result themselves are followed.
 const CALLERS_MAX: usize = 24;
-/// The most instructions of a getter or a setter.
-const ACCESSOR_LEN: usize = 5;
 
 /// A result of changed code that stays in use.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -48,10 +49,12 @@ struct Stored<'p> {
 
 #[derive(Default)]
 pub(super) struct Search<'p> {
-    /// The methods near a change whose result differs, each with its distance.
-    pub(super) near: BTreeMap<Id<'p>, usize>,
-    /// Those among them by which collections place their elements.
+    /// The methods whose changed results are followed into other jars, each with its distance.
+    pub(super) exported: BTreeMap<Id<'p>, usize>,
+    /// The changed methods by which collections place their elements.
     pub(super) placing: BTreeSet<Id<'p>>,
+    /// The changed methods whose results a bound has kept from being followed to their end.
+    unfinished: BTreeSet<Id<'p>>,
     stored: BTreeSet<Stored<'p>>,
     /// For each field, the methods that combine or compare it in another way than before.
     readers: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
@@ -80,7 +83,11 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
     let (program, mut search) = (analysis.program, Search::default());
     let mut pending: BTreeSet<_> = depths.keys().copied().collect();
     let callers_max = CALLERS_MAX.max(pending.len());
-    for _ in 0..ROUNDS_MAX {
+    let mut visits = 0;
+    for round in 1..=ROUNDS_MAX {
+        visits += pending.len();
+        // The callers that each changed result goes to.
+        let mut takers = Vec::new();
         let known = std::mem::take(&mut depths);
         let mut all: Vec<_> = pending
             .iter()
@@ -100,11 +107,31 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                 && (depth == 1 && program.method(Side::New, method).is_some_and(idioms::provides_setting)
                     || depth > 0 && program.only_delegates(method));
             let above = depth + usize::from(!is_provider);
+            // Without input, a result is the same for each caller, however far away that is.
+            let has_no_input = method[2].starts_with("()")
+                && effects.causes.iter().any(|cause| cause.method[2].starts_with("()"));
+            if changes_result && (depth <= NEAR || has_no_input) {
+                search.exported.entry(method).or_insert(depth);
+            }
             if changes_result && depth <= NEAR {
-                search.near.entry(method).or_insert(depth);
                 search.placing.extend(
                     program.method(Side::Old, method).is_some_and(idioms::places_elements).then_some(method),
                 );
+            }
+            let causes: Vec<_> =
+                effects.causes.iter().filter(|_| changes_result).map(|cause| cause.method).collect();
+            for (by, holder, field) in
+                callbacks::stores(program, method).into_iter().filter(|_| changes_result)
+            {
+                let stored = |&cause| Stored {
+                    cause,
+                    holder: holder.clone(),
+                    constructed: None,
+                    depth,
+                    by,
+                    field: Some(field),
+                };
+                search.stored.extend(causes.iter().map(stored));
             }
             let changes_values = changes_result || !effects.writes.is_empty();
             if (changes_values || effects.changes_check && depth < CHECK_DEPTH)
@@ -116,23 +143,43 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                     != Some(effects)
             {
                 let callers = callers(program, method);
-                let is_followed = above <= CALLER_DEPTH || changes_result && callers.len() <= FEW_CALLERS;
+                let is_followed = visits < VISITS_FREE
+                    || above <= CALLER_DEPTH
+                    || changes_result && callers.len() <= FEW_CALLERS;
+                takers.push((causes, callers.clone()));
                 for caller in callers.into_iter().filter(|_| is_followed) {
                     next[usize::from(changes_values)].insert(caller);
                     depths.entry(caller).and_modify(|known| *known = above.min(*known)).or_insert(above);
                 }
             }
         }
-        for callers in next.iter_mut().filter(|callers| callers.len() > callers_max) {
+        for callers in next
+            .iter_mut()
+            .filter(|callers| callers.len() > callers_max && visits + callers.len() > VISITS_FREE)
+        {
             callers.retain(|caller| may_store(program, *caller));
         }
         pending = &next[0] | &next[1];
+        let cut =
+            takers.into_iter().filter(|(_, callers)| round == ROUNDS_MAX || !callers.is_subset(&pending));
+        search.unfinished.extend(cut.flat_map(|(causes, _)| causes));
     }
     search
 }
 
 /// Turns the stored results into conditions.
 pub(super) fn describe(program: &Program<'_>, search: &Search<'_>, findings: &mut Findings<'_>) {
+    for &cause @ [class, name, descriptor] in &search.unfinished {
+        let (symbol, why) = (names::member(class, name), "has too many callers to follow all its results");
+        // Such a method provides a setting. The results of the others are data that the old code has accepted.
+        if descriptor.starts_with("()")
+            && program.method(Side::New, cause).is_none_or(|method| !has_input(method))
+        {
+            findings.expose_if(vec![Fact::Initialised(shown(class))], &symbol, why);
+        } else {
+            findings.notes.insert(format!("{symbol} {why}; rehearse with a probe on old objects"));
+        }
+    }
     for &Stored { cause, ref holder, constructed, depth, by, field } in &search.stored {
         if field.is_some_and(|[class, name, _]| decision(findings.options, class, name).is_some()) {
             continue;
@@ -163,10 +210,14 @@ pub(super) fn describe(program: &Program<'_>, search: &Search<'_>, findings: &mu
             .map(|all| all.into_iter().flatten().find(|own| depth <= NEAR && **own != by && **own != cause));
         if let Some([class, name, _]) = misreader {
             let reader = names::member(class, name);
-            let why = format!("has set {state}{through}, and the old {reader} would misread the new value");
-            findings.refuse_revert_if(facts.clone(), &symbol, &why);
+            // A JVM without such values may get some under the patch, and could then never return to the old code.
+            let why = format!(
+                "sets {state}{through}, and the old and the new {reader} would misread each other's values"
+            );
+            findings.refuse_if(Vec::new(), &symbol, &why);
+            continue;
         }
-        match misreader.or(dereferencer) {
+        match dereferencer {
             Some([class, name, _]) => {
                 let why = format!(
                     "has set {state}{through}, and the new {} would misread the old value",
@@ -416,75 +467,4 @@ fn is_setting(
         }
         _ => false,
     }
-}
-
-/// Whether a method is the body of a lambda or of a method reference, whose callers the jar doesn't show.
-fn is_supplier(program: &Program<'_>, method: Id<'_>) -> bool {
-    let users = program.users(method).into_iter();
-    let codes = users.filter_map(|(user, _)| program.method(Side::New, user)?.code.as_ref());
-    codes.flat_map(|code| &code.instructions).any(|instruction| {
-        matches!(instruction, Instruction::Dynamic(lambda)
-            if matches!(lambda.bootstrap.get(2), Some(Value::Handle(_, body)) if program.may_reach(body, method)))
-    })
-}
-
-fn is_accessor(program: &Program<'_>, method: Id<'_>) -> bool {
-    let code = program.method(Side::New, method).and_then(|method| method.code.as_ref());
-    code.is_some_and(|code| code.instructions.len() <= ACCESSOR_LEN)
-}
-
-/// The classes of the objects that a factory now builds in another way. Callers in other jars may keep them.
-fn products_of(trace: &Trace<'_, '_>, owner: &str, method: &Method, is_supplier: bool) -> Vec<String> {
-    let (flow, (parameters, result)) = (trace.flow, split(&method.descriptor));
-    let uses_this = flow.instructions.iter().any(|step| matches!(step, Instruction::Local(ALOAD, 0)));
-    let has_input = !parameters.is_empty() || method.access & STATIC == 0 && uses_this;
-    let makes_lambda = flow
-        .instructions
-        .iter()
-        .any(|step| matches!(step, Instruction::Dynamic(call) if split(&call.descriptor).1 == result));
-    let is_factory = idioms::is_factory(method)
-        || method.access & STATIC != 0 && class_of(result) == Some(owner)
-        || !has_input
-        || makes_lambda
-        || result.starts_with("Ljava/util/function/");
-    let Some(declared) =
-        class_of(result).filter(|_| is_factory && (is_supplier || method.access & PUBLIC != 0))
-    else {
-        return Vec::new();
-    };
-    let returned = returns(flow)
-        .filter(|place| trace.changes[*place] == Change::Operands)
-        .flat_map(|place| flow.operand(place, 0));
-    let classes = returned.filter_map(|node| match flow.instructions.get(node)? {
-        Instruction::Type(NEW, class) => Some(class.as_str()),
-        Instruction::Member(..) | Instruction::Dynamic(_) => Some(declared),
-        _ => None,
-    });
-    classes
-        .filter(|class| names::package(class) != "java/lang/" || class.ends_with("/Runnable"))
-        .map(str::to_owned)
-        .collect()
-}
-
-fn returns(flow: &Flow<'_>) -> impl Iterator<Item = usize> {
-    (0..flow.instructions.len())
-        .filter(|place| matches!(flow.instructions[*place], Instruction::Plain(IRETURN..RETURN)))
-}
-
-fn class_of(descriptor: &str) -> Option<&str> {
-    descriptor.strip_prefix('L')?.strip_suffix(';')
-}
-
-/// The classes whose objects copy a field of a builder or of a configuration when they are made.
-fn copies<'p>(program: &Program<'p>, field: Id<'p>) -> Vec<&'p str> {
-    let mut readers = program.users(field);
-    readers.retain(|(_, opcode)| *opcode == GETFIELD);
-    let getters = readers.iter().filter(|(reader, _)| is_accessor(program, *reader));
-    let indirect: Vec<_> = getters.flat_map(|(getter, _)| program.users(*getter)).collect();
-    let product = |([class, name, descriptor], _): (Id<'p>, u8)| match name {
-        CONSTRUCTOR => Some(class),
-        "build" | "create" => class_of(split(descriptor).1),
-        _ => None,
-    };
-    readers.into_iter().chain(indirect).filter_map(product).filter(|class| *class != field[0]).collect()
 }

@@ -88,6 +88,17 @@ impl Jvm {
         })
     }
 
+    /// The same for a class that need not be loaded.
+    pub fn has_named_module(&self, loader: Object, class: &str) -> bool {
+        let package = class.rsplit_once('/').unwrap_or_default().0;
+        let (package, mut module): (Vec<u8>, _) =
+            (package.chars().map(|byte| byte as u8).chain([0]).collect(), NULL);
+        // GetNamedModule, which Java 8 lacks
+        self.java_version() > 8
+            && tool!(self, 40, loader, package.as_ptr(), &raw mut module).is_ok()
+            && !module.is_null()
+    }
+
     /// A linked class and all its supertypes.
     pub fn lineage(&self, class: Object) -> Result<Vec<Object>, String> {
         let (mut all, mut done) = (alloc::vec![class], 0);

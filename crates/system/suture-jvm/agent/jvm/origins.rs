@@ -74,11 +74,13 @@ impl Jvm {
         self.get(url, c"toString", c"()Ljava/lang/String;").map(|words| self.text_of(words))
     }
 
-    /// Whether code has asked for the declared fields of a class. `Class` caches them behind a soft reference.
+    /// Whether code may have asked for the declared fields of a class. `Class` caches them behind a soft reference, which may be cleared.
     pub fn has_listed_fields(&self, class: Object) -> bool {
-        self.field(class, c"reflectionData", c"Ljava/lang/ref/SoftReference;")
-            .and_then(|reference| self.get(reference, c"get", c"()Ljava/lang/Object;"))
-            .and_then(|cache| self.field(cache, c"declaredFields", c"[Ljava/lang/reflect/Field;"))
-            .is_ok()
+        self.field(class, c"reflectionData", c"Ljava/lang/ref/SoftReference;").is_ok_and(|reference| {
+            let cache = self.get(reference, c"get", c"()Ljava/lang/Object;").ok();
+            cache.is_none_or(|cache| {
+                self.field(cache, c"declaredFields", c"[Ljava/lang/reflect/Field;").is_ok()
+            })
+        })
     }
 }

@@ -6,7 +6,7 @@ use super::{INSTALLED, OLDEST, done, jars, start};
 use crate::support::{LONG, Pair, Target, run};
 
 /// `keep NAME` keeps an object of a class, and `NAME` asks the kept object or else a short-lived one.
-const MAIN: &str = r#"
+pub(super) const MAIN: &str = r#"
 // app/Main
 public class Main {
     static final Map<String, Object> KEPT = new HashMap<>();
@@ -44,7 +44,7 @@ class Handler { int served; String last; final List<String> log = new ArrayList<
     public String toString() { return handle("..") + log.size(); } }
 "#;
 
-fn already_run(pair: &Pair, target: &Target) -> String {
+pub(super) fn already_run(pair: &Pair, target: &Target) -> String {
     let all = pair.ps(target)["patches"][0]["old_code"].as_array().cloned().unwrap_or_default();
     assert!(all.iter().all(|code| code["already_run"].is_string()), "{all:?}");
     all.iter()
@@ -102,7 +102,7 @@ class Mode { «|final boolean isStrict;» Mode() { this("lax"); } Mode(String na
 class Tries { «|int left = 3;» public String toString() { return "" «|+ left--»; } }
 class Copier { public String toString() { return "" + Tries.class.getDeclaredFields().length; } }
 interface Source { «|boolean isSafe();» }
-class Proxied { final Object source = java.lang.reflect.Proxy.newProxyInstance(Source.class.getClassLoader(), new Class<?>[] {Source.class}, (proxy, method, arguments) -> true); }
+class Proxied { static final Class<?>[] TYPES = {Source.class}; final Object source = java.lang.reflect.Proxy.newProxyInstance(TYPES[0].getClassLoader(), TYPES, (proxy, method, arguments) -> true); }
 // app/Frames
 import java.util.concurrent.*;
 abstract class Call { final Semaphore turn = new Semaphore(0), inside = new Semaphore(0); FutureTask<String> task;
@@ -161,14 +161,14 @@ fn hazards() -> Pair {
     pair
 }
 
-fn choose(pair: &Pair, classes: &str, options: &[&str]) {
+pub(super) fn choose(pair: &Pair, classes: &str, options: &[&str]) {
     let options: Vec<_> =
         classes.split(' ').flat_map(|class| ["--class", class]).chain(options.iter().copied()).collect();
     let made = pair.try_diff(&options);
     assert_eq!(made.exit, Some(0), "{made:?}");
 }
 
-fn refused(pair: &Pair, verb: &[&str], target: &Target, code: &str, words: &str) {
+pub(super) fn refused(pair: &Pair, verb: &[&str], target: &Target, code: &str, words: &str) {
     let ran = pair.operate(verb, target, if code == "busy" { &["--timeout", "1s"] } else { &LONG });
     assert!(
         ran.exit != Some(0) && ran.code() == code && ran.json.to_string().contains(words),
@@ -180,17 +180,17 @@ fn refused(pair: &Pair, verb: &[&str], target: &Target, code: &str, words: &str)
 fn a_patch_that_would_misread_or_lose_state_is_refused() {
     let pair = hazards();
     let mut target = start(INSTALLED, &pair.old, &[]);
-    choose(&pair, "Range Late Mode Tries", &["--value=Mode.isStrict=true"]);
-    for (class, words) in [("Range", "would misread"), ("Late", "app.Late.open"), ("Mode", "stated value")] {
+    choose(&pair, "Range", &[]);
+    // It has no such object yet, but one that is made under the patch would stand in the way of a revert.
+    refused(&pair, &["apply"], &target, "foreign-data", "would misread");
+    choose(&pair, "Late Mode Tries", &["--value=Mode.isStrict=true"]);
+    for (class, words) in [("Late", "app.Late.open"), ("Mode", "stated value")] {
         target.ask(&format!("keep {class}"));
         refused(&pair, &["apply"], &target, "foreign-data", words);
         target.ask("forget");
     }
     target.ask("keep Tries");
     done(&pair, &["apply"], &target);
-    target.ask("keep Range");
-    refused(&pair, &["revert"], &target, "foreign-data", "the old app.Range.has would misread");
-    target.ask("forget");
     assert_eq!(target.ask("keep Tries"), "3");
     choose(&pair, "Tries", &[]);
     refused(&pair, &["apply", "--replace"], &target, "foreign-data", "app.Tries.left");

@@ -20,11 +20,14 @@ public class Main {
         return Character.isLowerCase(line.charAt(0)) ? line : "" + (KEPT.containsKey(line) ? KEPT.get(line) : make(Main.class.getClassLoader(), line));
     }
 }
-class Settings { final int limit = lib.Limits.usual(); }
+class Settings { final int limit = Defaults.limit(); }
+class Defaults { static int limit() { return lib.Limits.usual() + 1; } static int old() { return «lib.Tools.raw()|0»; } }
+// lib/Tools
+public class Tools { «public static int raw() { return 1; }|» static int get() { return «raw()|2»; } }
 // lib/Limits
 public class Limits { public static int usual() { return «9|5»; } }
 // lib/Gate
-public class Gate { «|private String word() { return "shut"; }» public String toString() { return «"open"|word()»; } }
+public class Gate { static String spare() { return Unused.word(); } «|private String word() { return "shut"; }» public String toString() { return «"open"|word()»; } }
 // lib/Unused
 class Unused { static String word() { return "shut"; } }
 // lib/Paths
@@ -41,7 +44,7 @@ public class Text { private final int size = 3; public int version() { return «
 "#;
 
 fn second_fix() -> String {
-    SOURCE.replace("|word()", "|Unused.word()").replace("[.][.]", "[.%]")
+    SOURCE.replace("|word()", "|spare()").replace("[.][.]", "[.%]")
 }
 
 /// Splits both sides into `old/PACKAGE.jar` and `new/PACKAGE.jar`. The pair is that of `lib`.
@@ -87,6 +90,9 @@ fn a_merged_jar_takes_the_delta_of_a_library_and_its_results_are_traced() {
     assert!(old_code.contains("app.Settings.limit"), "{old_code}");
     target.ask("forget");
     assert!(target.is_protected());
+    choose(&pair, "Tools");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert!(pair.ps(&target).to_string().contains("app.Defaults still calls it"));
     // The changed class is the same, but the library is another version.
     run(Command::new("zip").args(["-qd", "app.old.jar", "lib/Unused.class"]).current_dir(pair.directory()));
     let other = start(INSTALLED, &pair.directory().join("app.old.jar"), &[]);

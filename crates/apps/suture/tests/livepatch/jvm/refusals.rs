@@ -14,7 +14,10 @@ abstract class Plan { «abstract void run();|void run() {}» }
 «|class Heir extends Plan {}»
 class Parent «|extends Random» {}
 class Serial implements java.io.Serializable { «|private void readObject(java.io.ObjectInputStream in) {}» }
-class Maker { Runnable make(«|int more») { return () -> System.out.println("«old|new»"); } }
+class Snapshot { static int limit; static void set(int to) { limit = to; } «|static final int FIRST = limit;» }
+«|class Located { Object place = Located.class.getProtectionDomain(); }»
+interface Remote { «|void check();» static Object make() { return java.lang.reflect.Proxy.newProxyInstance(null, new Class<?>[] {Remote.class}, null); } }
+enum Listed { «A,|» B; } class Lister { int count() { return Listed.values().length; } }
 enum Colour { RED«|, BLUE» }
 @java.lang.annotation.Retention(java.lang.annotation.RetentionPolicy.RUNTIME) @interface Role { String value(); }
 class Guarded { @Role("«guest|admin»") void delete() {} «synchronized|» void count() {} }
@@ -49,7 +52,10 @@ fn each_cause_is_named() {
         "init-changed app.Mutates.<clinit>",
         "vtable-changed app.Plan.run",
         "vtable-changed app.Parent",
-        "unresolved-reference app.Maker",
+        "init-changed app.Snapshot.<clinit>",
+        "unresolved-reference app.Located",
+        "unresolved-reference app.Remote.check",
+        "init-changed app.Listed.<clinit>",
         "vtable-changed app.Serial.readObject",
         "type-layout-changed app.Colour.BLUE",
         "type-layout-changed app.Guarded.delete",

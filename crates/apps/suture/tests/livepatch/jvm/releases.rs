@@ -1,0 +1,89 @@
+//! The changes that whole releases bring, and state that lies far from the changed code.
+
+use std::process::Command;
+
+use super::conditions::{MAIN, already_run, choose, refused};
+use super::{INSTALLED, done, jars, start};
+use crate::support::{LONG, Pair, run};
+
+const SOURCE: &str = r#"
+// app/Opened
+«|public» class Opened { public String toString() { return "«old|new»"; } }
+// app/Classes
+class Sealed { public «final|» String toString() { return "old"; } }
+class Masked extends Sealed { «|public String toString() { return "new"; }» }
+class Walker { public String toString() { StringBuilder all = new StringBuilder(); «|String word = "new".trim();» Arrays.asList(1).forEach(one -> all.append(«"old"|word»)); return all.toString(); } }
+class Depth { «|static int depth;» public String toString() { «return "old";|depth++; try { return "new"; } finally { depth--; }» } }
+class Maker { Runnable make(«|int more») { return () -> System.out.println("«old|new»"); } public String toString() { return "«old|new»"; } }
+class Machine { enum State { «READY,|» BUSY } public String toString() { switch (State.BUSY) { «case READY: return "old";|» case BUSY: return "«old|new»"; default: return ""; } } }
+class Door { «|static final java.util.concurrent.atomic.AtomicInteger OPEN = new java.util.concurrent.atomic.AtomicInteger();»
+    void enter(int who) { «|OPEN.incrementAndGet();» } void leave(int who) { «|OPEN.decrementAndGet();» } public String toString() { return "«old|new»"; } }
+class Shared { int users = 1; void retain() { users++; } void lend(int to) { «|retain();» } void take(int from) { «|users--;» } }
+class Session { static IntSupplier source() { return () -> «9|5»; } int limit; void open(IntSupplier source) { limit = source.getAsInt(); } void set(int to) { limit = to; } }
+"#;
+
+/// Each level of the class `Wide` has three callers.
+fn pair() -> Pair {
+    let chain = |name: &str, levels: usize| {
+        let level = |at| {
+            ["a", "b", "c"]
+                .map(|letter| format!("static int {letter}{}() {{ return a{at}() + 1; }}", at + 1))
+                .concat()
+        };
+        let methods: String = (0..levels).map(level).collect();
+        format!(
+            "class {name} {{ final int limit = a{levels}(); static int a0() {{ return «9|5»; }} {methods} }}\n"
+        )
+    };
+    jars(&[MAIN, SOURCE, &chain("Wide", 10), &chain("Endless", 70)].concat(), 8)
+}
+
+#[test]
+fn harmless_changes_go_live_and_others_only_in_classes_that_are_not_in_use() {
+    let pair = pair();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    let warm = ["keep Opened", "keep Masked", "keep Walker", "keep Depth"];
+    choose(&pair, "Opened Sealed Masked Walker Depth Maker Machine Door", &[]);
+    assert_eq!(warm.map(|line| target.ask(line)), ["old"; 4]);
+    for (verb, answer) in [("apply", "new"), ("revert", "old")] {
+        done(&pair, &[verb], &target);
+        for line in warm.into_iter().chain(["Maker", "Machine", "Door"]) {
+            assert_eq!(target.ask(line), answer, "{line}");
+        }
+    }
+    for (class, words) in [
+        ("Maker", "lambdas"),
+        ("Machine", "loses a constant"),
+        ("Door", "Door.OPEN"),
+        ("Shared", "lowered by"),
+    ] {
+        choose(&pair, class, &[]);
+        refused(&pair, &["apply"], &target, "foreign-data", words);
+    }
+}
+
+#[test]
+fn a_setting_is_followed_through_callbacks_and_many_callers_or_else_counts_as_stored() {
+    let pair = pair();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    choose(&pair, "Session Wide Endless", &[]);
+    for line in ["keep Session", "keep Wide", "keep Endless"] {
+        target.ask(line);
+    }
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(already_run(&pair, &target), "Endless.a0 Session.lambda$source$0 Wide.a0");
+}
+
+#[test]
+fn a_later_loader_with_another_version_of_one_class_gets_no_part_of_the_patch() {
+    let pair = pair();
+    let script =
+        "cp app.old.jar other.jar; unzip -q app.new.jar app/Depth.class; zip -qm other.jar app/Depth.class";
+    choose(&pair, "Opened Depth", &[]);
+    run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    done(&pair, &["apply"], &target);
+    target.ask("loader other.jar");
+    assert_eq!(target.ask("Opened"), "old");
+    assert!(!target.is_protected());
+}
