@@ -22,8 +22,8 @@ use crate::moved_steps::Copied;
 use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
 use crate::{
-    coroutines, emit, fields, forwarding, imports, linkage, lower, moved_steps, names, numbered, removed,
-    report, resources, selection, shapes, stacking, state,
+    coroutines, emit, enums, fields, forwarding, imports, linkage, lower, moved_steps, names, numbered,
+    removed, report, resources, selection, shapes, stacking, state,
 };
 
 /// What is compared.
@@ -59,6 +59,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         return Ok(refused(Report::default(), findings));
     }
     let mut new = chosen(&old, new, &mut findings);
+    enums::keep_constants(&old, &mut new, &mut findings);
     let builds = [(&old_jar, &options.names.0), (&new_jar, &options.names.1)].map(|(jar, name)| BuildRef {
         build_id: jar.build_id(),
         name: name.clone(),

@@ -53,8 +53,8 @@ pub(crate) fn check(versions: &Versions<'_>, findings: &mut Findings<'_>) {
                 );
             } else {
                 let why = "would resume a suspended coroutine at the wrong place";
-                findings.refuse_revert_if(vec![Fact::Objects(class.clone())], &symbol, why);
-                findings.refuse_if(vec![Fact::Initialised(class)], &symbol, why);
+                // Even if the JVM has none yet, a revert would meet those of the new code.
+                findings.refuse_if(Vec::new(), &symbol, why);
             }
         }
     }

@@ -23,6 +23,7 @@ mod contents;
 pub mod copies;
 mod coroutines;
 mod emit;
+mod enums;
 mod fields;
 mod findings;
 mod forwarding;

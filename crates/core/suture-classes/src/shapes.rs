@@ -49,12 +49,6 @@ pub(crate) fn check(versions: &Versions<'_>, releases: Option<(&str, &str)>, fin
             let is_ignored = findings.options.ignored_symbols.contains(&symbol);
             if !is_ignored && releases.is_some_and(|releases| only_names_release(old, new, releases)) {
                 findings.notes.insert(format!("{name} keeps the version number of the old jar"));
-            } else if !is_ignored && only_loses_constants(versions, old, new) {
-                findings.refuse_unless_unused(
-                    &old.name,
-                    &name,
-                    "loses a constant, which live objects may hold",
-                );
             } else if fields.is_empty() || is_ignored {
                 findings.refuse_or_leave(InitChanged, Some(new), &symbol, message);
             } else {
@@ -82,45 +76,6 @@ fn is_used_from_outside(versions: &Versions<'_>, class: &str) -> bool {
                 .is_none_or(|file| file.into_iter().map(char::from).collect::<String>().contains(class))
         },
     )
-}
-
-/// Whether a plain enum loses constants, and no code can get them by their names or numbers.
-fn only_loses_constants(versions: &Versions<'_>, old: &Class, new: &Class) -> bool {
-    let is_plain = |class: &Class| {
-        class.file.access & (ENUM | FINAL | PUBLIC) == ENUM | FINAL
-            && class.fields.iter().all(|field| field.access & (ENUM | SYNTHETIC) != 0)
-            && names::uses_in(class).all(|(_, used)| {
-                used.owner == class.name || used.owner == "java/lang/Enum" || used.name == "clone"
-            })
-            && class.methods.iter().all(|method| {
-                ["values", "$values", "valueOf", CONSTRUCTOR, INITIALISER].contains(&&*method.name)
-            })
-    };
-    let lists = |instruction: &Instruction| match instruction {
-        Instruction::Member(_, used) => {
-            used.owner == new.name
-                && ["values", "valueOf", "compareTo", "getDeclaringClass"].contains(&&*used.name)
-        }
-        Instruction::Load(Value::Class(name)) => *name == new.name,
-        _ => false,
-    };
-    // A switch uses the number only in a table, which a synthetic class builds from the loaded enum.
-    let table = format!("$SwitchMap${}", new.name.replace('/', "$"));
-    let users =
-        versions.new.values().filter(|user| user.name != new.name && user.file.access & SYNTHETIC == 0);
-    let mut codes = users.flat_map(|user| &user.methods).flat_map(|method| &method.code);
-    is_plain(old)
-        && is_plain(new)
-        && new.fields.len() < old.fields.len()
-        && !codes.any(|code| {
-            let switches = names::uses(code).iter().filter(|(_, used)| used.name == table).count();
-            code.instructions.iter().any(lists)
-                || names::uses(code)
-                    .iter()
-                    .filter(|(_, used)| used.owner == new.name && used.name == "ordinal")
-                    .count()
-                    > switches
-        })
 }
 
 /// Whether the initialiser differs only by the version number of its jar, as it does in each release.

@@ -203,6 +203,15 @@ impl<'c> Flow<'c> {
         found
     }
 
+    /// Whether each call assigns a field before it gets to `place`, so that it reads no earlier value there.
+    pub(super) fn has_assigned(&self, place: usize, field: &suture_classfile::Member) -> bool {
+        (0..place).any(|at| {
+            matches!(&self.instructions[at], Instruction::Member(PUTFIELD, set) if set == field)
+                && self.operand(at, 0) == self.operand(place, 0)
+                && self.branches.iter().all(|(_, places)| !places.contains(&at))
+        })
+    }
+
     /// Whether the last operand of an instruction depends on no parameter, and not on `this`.
     pub(super) fn is_constant(&self, place: usize) -> bool {
         let slice = self.slice(place);

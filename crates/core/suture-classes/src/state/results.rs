@@ -404,6 +404,7 @@ impl<'p> Search<'p> {
                 operands.iter().take(interpreted).filter(|_| is_read).flat_map(|sources| sources.iter())
             {
                 if let Some(Instruction::Member(GETFIELD | GETSTATIC, field)) = flow.instructions.get(*node)
+                    && !flow.has_assigned(*node, field)
                     && let Some(field) = program.declaration(Side::New, field)
                 {
                     self.readers.entry(field).or_default().insert(reader);

@@ -203,16 +203,16 @@ fn a_patch_that_would_misread_or_lose_state_is_refused() {
 }
 
 #[test]
-fn only_a_class_in_use_needs_values_for_new_fields_and_the_old_states_of_coroutines() {
+fn only_a_class_in_use_needs_values_for_new_fields_but_coroutines_always_keep_their_states() {
     let pair = hazards();
     let mut target = start(INSTALLED, &pair.old, &[]);
-    for (class, answer, words) in [("Unset", "5", "app.Unset.limit"), ("Suspended", "app.", "wrong place")] {
-        choose(&pair, class, &["--ignore-symbol=app.Unset.limit"]);
-        done(&pair, &["apply"], &target);
-        assert!(target.ask(class).starts_with(answer));
-        done(&pair, &["revert"], &target);
-        refused(&pair, &["apply"], &target, "foreign-data", words);
-    }
+    choose(&pair, "Suspended", &[]);
+    refused(&pair, &["apply"], &target, "foreign-data", "wrong place");
+    choose(&pair, "Unset", &["--ignore-symbol=app.Unset.limit"]);
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("Unset"), "5");
+    done(&pair, &["revert"], &target);
+    refused(&pair, &["apply"], &target, "foreign-data", "app.Unset.limit");
 }
 
 #[test]
