@@ -22,8 +22,8 @@ use crate::moved_steps::Copied;
 use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
 use crate::{
-    coroutines, emit, fields, forwarding, imports, linkage, lower, moved_steps, names, numbered, removed,
-    report, resources, selection, shapes, stacking, state,
+    coroutines, emit, enums, fields, forwarding, imports, linkage, lower, moved_steps, names, numbered,
+    removed, report, resources, selection, shapes, stacking, state,
 };
 
 /// What is compared.
@@ -59,6 +59,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         return Ok(refused(Report::default(), findings));
     }
     let mut new = chosen(&old, new, &mut findings);
+    enums::keep_constants(&old, &mut new, &mut findings);
     let builds = [(&old_jar, &options.names.0), (&new_jar, &options.names.1)].map(|(jar, name)| BuildRef {
         build_id: jar.build_id(),
         name: name.clone(),
@@ -98,9 +99,9 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
     };
     coroutines::check(&versions, &mut findings);
-    removed::check(&versions, &mut findings);
+    let removed = removed::check(&versions, &mut findings);
     linkage::check([&old_jar, &new_jar], &versions, &mut findings);
-    let results = state::check(&versions, &plan.starts, &mut findings);
+    let results = state::check(&versions, &plan.starts, &removed, &mut findings);
     let mut lowered = lower::lower(&plan, &mut findings);
     stacking::cover_bases(&versions, &builds[0], &mut lowered, &mut findings);
     let mut report = report::describe(&versions, &lowered, &mut findings);

@@ -24,7 +24,7 @@ pub(crate) fn check(versions: &Versions<'_>, releases: Option<(&str, &str)>, fin
     for (old, new) in versions.pairs().filter(|(old, new)| !std::ptr::eq(*old, *new)) {
         let name = names::class(&old.name);
         if (old.file.access ^ new.file.access) & INTERFACE != 0
-            || !old.file.access & new.file.access & PUBLIC != 0
+            || !old.file.access & new.file.access & PUBLIC != 0 && is_used_from_outside(versions, &old.name)
             || old.file.access & !new.file.access & ABSTRACT != 0
             || old.file.access & FINAL != 0
                 && versions.new.values().any(|own| own.parent.as_ref() == Some(&old.name))
@@ -62,6 +62,20 @@ pub(crate) fn check(versions: &Versions<'_>, releases: Option<(&str, &str)>, fin
     }
     supertypes(versions, findings);
     outside(versions, findings);
+}
+
+/// Whether new code in another package names a class, and so needs it to be public.
+fn is_used_from_outside(versions: &Versions<'_>, class: &str) -> bool {
+    versions.changed_classes().filter(|user| names::package(&user.name) != names::package(class)).any(
+        |user| {
+            // A lambda and a bridge also need access to the classes in their descriptors.
+            user.file
+                .clone()
+                .write()
+                .ok()
+                .is_none_or(|file| file.into_iter().map(char::from).collect::<String>().contains(class))
+        },
+    )
 }
 
 /// Whether the initialiser differs only by the version number of its jar, as it does in each release.
@@ -220,7 +234,7 @@ fn method(versions: &Versions<'_>, old: &Class, new: &Class, own: &Method, findi
         Some(before)
             if is_virtual
                 && before.access & (PRIVATE | FINAL) & !own.access != 0
-                && is_overridden(versions, new, own) =>
+                && is_overridden(versions, new, before) =>
         {
             "it could not be overridden, and now is"
         }
@@ -231,10 +245,14 @@ fn method(versions: &Versions<'_>, old: &Class, new: &Class, own: &Method, findi
     findings.refuse(VtableChanged, Some(new), &symbol, refusal, RESTART);
 }
 
+/// A final method can forward calls to the overrides in old classes, but the JVM rejects an added class that overrides it.
 fn is_overridden(versions: &Versions<'_>, class: &Class, method: &Method) -> bool {
     let mut others =
         versions.new.values().filter(|other| other.method(&method.name, &method.descriptor).is_some());
-    others.any(|other| versions.supertypes(&versions.new, &other.name).contains(&class.name))
+    others.any(|other| {
+        (method.access & PRIVATE != 0 || !versions.old.contains_key(&other.name))
+            && versions.supertypes(&versions.new, &other.name).contains(&class.name)
+    })
 }
 
 /// New code may use only what the other jars of the process have.
