@@ -72,14 +72,22 @@ func (r *rewriter) keepLayout(file *source, spec *ast.TypeSpec, old *unit) error
 	g := &grown{subject: both[1], file: file, body: body, added: added, values: map[types.Object]string{}}
 	reached, err := r.requirePointers(both, file.symbol(spec.Name.Name))
 	if err == nil {
-		err = r.decide(g)
+		err = r.takeValues(g)
+	}
+	if err == nil && g.keepsOldCode() {
+		err = r.splitMethods(g, old)
+	} else if err == nil {
+		err = r.checkValues(g)
 	}
 	if err != nil {
 		return err
 	}
 	for _, field := range added {
-		r.note("%s.%s lies outside its object, and begins as %s in live objects%s",
-			file.symbol(spec.Name.Name), field.Name(), g.values[field], reached)
+		start := "begins as " + g.values[field]
+		if g.keepsOldCode() {
+			start = "is missing"
+		}
+		r.note("%s.%s lies outside its object, and %s in live objects%s", file.symbol(spec.Name.Name), field.Name(), start, reached)
 	}
 	return r.moveOut(g)
 }
@@ -120,8 +128,7 @@ func (r *rewriter) requirePointers(both [2]subject, symbol string) (reached stri
 	return reached, nil
 }
 
-// decide takes the author's values, and checks them against what the fix does with the fields.
-func (r *rewriter) decide(g *grown) error {
+func (r *rewriter) takeValues(g *grown) error {
 	for _, field := range g.added {
 		if field.Embedded() || field.Exported() || field.Name() == "_" {
 			return fmt.Errorf("the field %s is embedded, exported or blank", field.Name())
@@ -130,11 +137,17 @@ func (r *rewriter) decide(g *grown) error {
 		// A table would keep an object alive whose field leads back to it.
 		g.isWide = g.isWide || mayPoint(field.Type(), g.subject, map[types.Type]bool{})
 	}
+	return nil
+}
+
+// checkValues compares the author's values with what the fix does with the fields.
+func (r *rewriter) checkValues(g *grown) error {
 	var unwritten error
 	initial := map[types.Object]string{}
 	err := walk(g.users, func(p place) error {
 		if g.countsDown(p) {
-			return fmt.Errorf("%s counts down what old code has not counted up, so no value is right for live objects", p)
+			return fmt.Errorf("%s counts down what old code has not counted up, so no value is right for live objects; "+
+				"if they may stay exposed, say --value '%s.%s=%s'", p, g.name.Name(), g.added[0].Name(), oldCode)
 		}
 		pairs, isMaker, err := g.maker(p)
 		if !isMaker || err != nil {

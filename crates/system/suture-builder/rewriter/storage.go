@@ -76,7 +76,7 @@ func (r *rewriter) moveOut(g *grown) error {
 	}
 	values := ""
 	for _, field := range g.added {
-		if g.values[field] != "zero" {
+		if g.values[field] != "zero" && !g.keepsOldCode() {
 			values += field.Name() + ": " + g.values[field] + ",\n"
 		}
 	}

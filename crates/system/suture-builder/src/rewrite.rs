@@ -17,14 +17,14 @@ macro_rules! embedded {
     };
 }
 
-const REWRITER: [(&str, &str); 7] =
-    embedded!("../rewriter": "edits" "fields" "load" "main" "storage" "uses" "variables");
+const REWRITER: [(&str, &str); 8] =
+    embedded!("../rewriter": "edits" "fields" "load" "main" "oldcode" "storage" "uses" "variables");
 const SHADOW: [(&str, &str); 7] = embedded!("../../../../hooks/go/shadow": "mark_1_22" "mark_1_23" "profiled" "shadow" "weak" "weak_1_24" "weak_1_25");
 
 /// What the author says about new state.
 #[derive(Debug, Default)]
 pub struct Decisions {
-    /// The value of each new field in live objects, or `first-use` for a variable.
+    /// The value of each new field in live objects or `old-code`, and `first-use` for a variable.
     pub values: BTreeMap<String, String>,
     /// The types that reflection neither copies, compares nor prints.
     pub compatible: Vec<String>,

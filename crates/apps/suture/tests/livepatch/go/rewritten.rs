@@ -2,6 +2,8 @@
 
 use super::refused::listed;
 use super::{DEBIAN, INSTALLED, changed, done};
+use crate::support::LONG;
+use crate::surroundings::until;
 
 /// A new peer points to itself, and has a witness that tells of its end.
 const GROWN: &str = r#"package main
@@ -128,5 +130,83 @@ func main() { allow(); for _, trap := range traps { trap() } }
             refusals.iter().any(|refusal| refusal.starts_with(&symbol) && refusal.contains(why)),
             "{symbol}{why}: {refusals:#?}"
         );
+    }
+}
+
+/// As in HTTP/2 Rapid Reset, the fix counts running handlers, and tells the loop of their end by a new message.
+const SESSIONS: &str = r#"package main
+import ("bufio"; "fmt"; "os"; "runtime"; "strings")
+type conn struct { messages chan string«|; running int» }
+var open = map[string]chan string{}
+func accept(messages chan string) { c := &conn{messages: messages}; c.serve() }
+func (c *conn) serve() {
+	for message := range c.messages {
+		switch message {
+		case "start", "end": c.dispatch(message)
+		«|case "ended": c.running--; fmt.Println("ended")»
+		default: panic(message)
+		}
+	}
+	fmt.Println("closed")
+}
+func (c *conn) dispatch(message string) { if message == "start" { c.start() } else { go c.end() } }
+func (c *conn) start() { «|if c.running > 0 { fmt.Println("refused"); return }; c.running++;» fmt.Println("started") }
+func (c *conn) end() { «fmt.Println("ended")|c.messages <- "ended"» }
+func main() {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		name, message, _ := strings.Cut(lines.Text(), " ")
+		if open[name] == nil { open[name] = make(chan string); go accept(open[name]) }
+		if message == "close" { runtime.GC(); runtime.GC(); close(open[name]) } else { open[name] <- message }
+	}
+}
+"#;
+const OLD_CODE: &str = "--value conn.running=old-code";
+
+fn old_objects(version: &str) {
+    let (pair, built) = changed(version, SESSIONS, OLD_CODE);
+    assert_eq!(built.exit, Some(0), "{built:?}");
+    let mut target = pair.start();
+    assert_eq!(target.ask("old start"), "started");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(
+        ["old start", "old end", "new start", "new start"].map(|line| target.ask(line)),
+        ["started", "ended", "started", "refused"]
+    );
+    done(&pair, &["revert"], &target);
+    assert_eq!(
+        ["new end", "later start", "later start"].map(|line| target.ask(line)),
+        ["ended", "started", "started"]
+    );
+    assert_eq!(target.ask("old close"), "closed");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(
+        ["new start", "new start", "later end", "later close"].map(|line| target.ask(line)),
+        ["started", "refused", "ended", "closed"]
+    );
+    until("the end of the old connections", || pair.ps(&target)["patches"][0]["old_code"].is_null());
+}
+
+#[test]
+fn each_object_keeps_the_code_that_has_made_it() {
+    old_objects(INSTALLED);
+}
+
+#[test]
+fn deep_objects_keep_their_code_only_if_all_calls_descend_from_their_maker() {
+    old_objects(DEBIAN);
+    for (addition, why) in [
+        ("func other(c *conn) { c.start() }", "has neither made"),
+        ("func (c *conn) other(next *conn) { c = next; c.start() }", "has neither made"),
+        ("func (c *conn) Start() { c.start() }", "exported"),
+        ("type starter interface{ start() }", "in an interface"),
+        ("var shared = &conn{}", "at startup"),
+        ("func other() int { return «1|2» }", "neither its method nor its maker"),
+    ] {
+        let refusals = listed(
+            &changed(INSTALLED, &format!("{SESSIONS}{addition}\n"), OLD_CODE).1,
+            "refusals",
+            &["message"],
+        );
+        assert!(refusals.iter().any(|refusal| refusal.contains(why)), "{addition}: {refusals:?}");
     }
 }
