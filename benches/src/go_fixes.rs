@@ -193,6 +193,21 @@ impl Trial<'_> {
         }
     }
 
+    /// Unused closures count as old code until the next garbage collection, which requests bring about.
+    fn becomes_protected(&self, running: &Running) -> Result<bool, Failure> {
+        const REQUESTS_MAX: usize = 40;
+        for _ in 0..REQUESTS_MAX {
+            self.probe()?;
+            let again = self
+                .shell(&format!(r#"exec "$SUTURE" apply fix.delta --pid {}"#, running.0.id()))
+                .output()?;
+            if again.status.success() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     fn try_live(&self) -> Result<String, Failure> {
         let after = self.start("fix.new")?.1;
         let (running, before) = self.start("stock")?;
@@ -212,11 +227,13 @@ impl Trial<'_> {
                 );
             }
         }
+        let is_exposed = has_old_code && !self.becomes_protected(&running)?;
         let remarks = [
             (!self.fix.compatible.is_empty(), " with `--type`"),
             (!self.fix.values.is_empty(), " with `--value`"),
             (before == after, "; the probe shows no fix"),
-            (has_old_code, "; not protected"),
+            (has_old_code && !is_exposed, "; protected only after further requests"),
+            (is_exposed, "; not protected"),
         ];
         Ok(remarks
             .into_iter()

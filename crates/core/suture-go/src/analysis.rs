@@ -3,19 +3,22 @@
 //! Only the functions near a change are decoded, each once.
 
 mod body;
+mod callbacks;
 mod channels;
 mod dispatch;
 mod fields;
 mod lifetime;
+mod loans;
 mod outputs;
 mod passing;
 mod startup;
+mod test_hooks;
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
-use crate::arch::Action;
+use crate::arch::{Action, Place};
 use crate::link_map::{Id, Kind};
 use crate::names;
 use crate::program::Program;
@@ -84,6 +87,12 @@ impl<'p, 'd> Analysis<'p, 'd> {
     pub(crate) fn body(&self, function: Id) -> Rc<Body<'d>> {
         let mut bodies = self.bodies.borrow_mut();
         Rc::clone(bodies.entry(function).or_insert_with(|| Rc::new(Body::read(self.program, function))))
+    }
+
+    /// The places of the parameters or the results of a function that take one register.
+    pub(crate) fn words(&self, function: Id, is_result: bool) -> impl Iterator<Item = Place> {
+        let all = passing::typed(self.program, function, is_result).into_iter();
+        all.filter(|(_, kind)| self.program.facts.registers(kind) == Some([1, 0])).map(|(place, _)| place)
     }
 
     pub(crate) fn methods_called_by(&self, function: Id) -> &[&'d str] {

@@ -55,6 +55,7 @@ pub(crate) fn subtract(
     let mut running = HashMap::new();
     for (base, earlier) in stack.below.iter().enumerate() {
         running.extend(earlier.delta.meta.sites.iter().map(|site| (site.address, (base, site.code))));
+        changes.base.jumps.extend(earlier.delta.meta.sites.iter().map(|site| site.jump_address));
     }
     let runs = |(before, after, _): &mut (Id, Id, bool)| {
         running.get(&old.symbol(*before).address).is_some_and(|place| stack.is_alike(*after, *place))

@@ -1,6 +1,7 @@
 //! What has changed between two builds, and why that can't go live if it can't.
 
 mod constants;
+mod counts;
 mod edits;
 pub(crate) mod escapes;
 mod foreign;
@@ -19,7 +20,7 @@ mod start;
 mod types;
 mod variables;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use suture_delta::go::{BaseCode, OldCode};
 use suture_delta::refusal::{Refusal, RefusalCode};
@@ -27,9 +28,10 @@ use suture_delta::report::{AlreadyRun, DataChange};
 use suture_diff::{DataAction, Options};
 
 use crate::link_map::Id;
+use crate::names;
 use crate::program::{Program, refusal};
 use edits::Edits;
-use mixed::Wait;
+use mixed::{Mixed, Wait};
 pub(crate) use pairs::Pairs;
 pub(crate) use stacked::Running;
 pub(crate) use start::NewError;
@@ -74,6 +76,8 @@ pub(crate) struct Base {
     pub(crate) provided: HashMap<Id, InBase>,
     /// The code that runs for a function of the old build, by its address.
     pub(crate) running: HashMap<u64, InBase>,
+    /// The addresses of their jumps. An earlier release has put each at the entry, and a patch on top must do so too.
+    pub(crate) jumps: HashSet<u64>,
     /// Their functions that the new build doesn't have in this form.
     pub(crate) old_code: Vec<(InBase, BaseCode<()>)>,
     /// Those of their functions that have to end before the switch, each with its length.
@@ -92,30 +96,28 @@ impl<'p, 'd> Changes<'p, 'd> {
         let (start, old_code) = (start::compare(&pairs, options), old_code::find(&pairs, options));
         let mut refusals =
             [types.refusals, variables.refusals, start.refusals, foreign::compare(old, new)].concat();
-        // These mostly follow from the others.
-        if refusals.is_empty() {
-            refusals = old_code.refusals;
-        }
+        add_unrelated(&mut refusals, old_code.refusals);
         let replaced = pairs.replaced();
         if refusals.is_empty() && replaced.is_empty() && variables.overwritten.is_empty() {
             let help =
                 "check that the new build has the fixed source, and that the program links the fixed code";
             refusals.push(refusal("", RefusalCode::NoDifference, "the two builds do the same", help));
         }
-        let (mut awaited, mut already_run) = Default::default();
-        if refusals.is_empty() {
-            let edits = Edits::find(&pairs, &old_code.functions, start.hooks);
-            let mixed = mixed::find(&edits);
-            refusals = [
-                new_state::compare(&edits, options),
-                nil_fields::compare(&edits),
-                local_constants::compare(&edits, options),
-                mixed.refusals,
-            ]
-            .concat();
-            awaited = mixed.awaited;
-            already_run = old_state::find(&edits, &old_code.functions, &variables.overwritten);
-        }
+        // A caller that combines fixes learns the obstacles of all packages from one build.
+        let mut functions = old_code.functions.clone();
+        functions.retain(|(_, code)| !is_explained(&refusals, &code.name));
+        let edits = Edits::find(&pairs, &functions, start.hooks);
+        let Mixed { awaited, refusals: of_frames } = mixed::find(&edits);
+        let later = [
+            new_state::compare(&edits, options),
+            nil_fields::compare(&edits),
+            local_constants::compare(&edits, options),
+            counts::compare(&edits, options),
+            of_frames,
+        ];
+        add_unrelated(&mut refusals, later.concat());
+        let already_run = old_state::find(&edits, &functions, &variables.overwritten);
+        drop(edits);
         let waits = [(old, "on"), (new, "off")].into_iter().zip(&awaited).flat_map(|((program, switch), all)| {
             all.iter().map(move |(id, Wait { why, .. })| {
                 format!(
@@ -157,4 +159,21 @@ impl<'p, 'd> Changes<'p, 'd> {
             }
         }
     }
+}
+
+/// Whether the changes of a symbol may only follow from a refused change.
+///
+/// Another layout or constant changes the code of other packages too, if they can name it.
+fn is_explained(refusals: &[Refusal], symbol: &str) -> bool {
+    refusals.iter().any(|refusal| {
+        let package = names::package(refusal.symbol.trim_start_matches(['*', '[', ']']));
+        let spreads = refusal.code == RefusalCode::TypeLayoutChanged
+            && (names::is_standard(package) || !names::is_standard(symbol));
+        spreads || package.is_empty() || package == names::package(symbol)
+    })
+}
+
+fn add_unrelated(refusals: &mut Vec<Refusal>, mut later: Vec<Refusal>) {
+    later.retain(|refusal| !is_explained(refusals, &refusal.symbol));
+    refusals.extend(later);
 }

@@ -7,22 +7,22 @@ mod hooks;
 mod object;
 mod plugins;
 mod runtime;
+mod sites;
 mod tables;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use suture_delta::Delta;
 use suture_delta::go::{Awaited, BaseCode, GoModule, Itab, Method};
-use suture_delta::model::{self, BuildRef, JUMP_LEN, Meta, Overwrite, Range, RelocationKind, Site, Target};
+use suture_delta::model::{self, BuildRef, Meta, Overwrite, Range, RelocationKind, Target};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
 
-use crate::arch::{self, Destination, Trampoline};
+use crate::arch;
 use crate::changes::{Changes, Revived};
 use crate::descriptor::{Descriptor, ITAB_METHODS};
 use crate::error::GoError;
 use crate::link_map::{Form, Id, Kind, Reference};
-use crate::module::{UNSAFE, UNSAFE_POINTS};
 use crate::program::{Program, refusal};
 use object::{Object, Part};
 use tables::Tables;
@@ -160,7 +160,7 @@ impl Emitter<'_, '_> {
             uses: self.shared.get(id).into_iter().flatten().map(|word| Target::Symbol(*word)).collect(),
         };
         let itabs: Vec<_> = carried.iter().filter(is_itab).map(itab).collect();
-        let is_preemptible = self.changes.replaced.iter().any(|(before, ..)| is_preemptible(old, *before));
+        let is_preemptible = self.changes.replaced.iter().any(|(before, ..)| self.is_preemptible(*before));
         let module = GoModule {
             runtime: runtime::of(old, is_preemptible)?,
             descriptor: Target::Symbol(described.descriptor),
@@ -319,50 +319,6 @@ impl Emitter<'_, '_> {
         }
     }
 
-    fn site(&mut self, before: Id, after: Id, tables: &mut Tables) -> Result<Site, GoError> {
-        let (symbol, code) = (self.old.symbol(before), self.placed[&after]);
-        let damaged = || GoError::damaged(symbol.name);
-        let running = self.changes.base.running.get(&symbol.address);
-        let trampoline = running
-            .map(|_| Trampoline::over_base())
-            .or_else(|| self.changes.pairs.trampoline(before))
-            .ok_or_else(damaged)?;
-        let name = format!("suture.trampoline.{}", symbol.name);
-        let stub = self.object.add(Part::Text, &name, &trampoline.code, trampoline.code.len() as u64, 16);
-        for (offset, destination, behind) in &trampoline.fields {
-            let (target, distance) = match *destination {
-                Destination::Switch => (self.object.switch(), 0),
-                Destination::NewCode => (Target::Symbol(code), 0),
-                Destination::Base => (self.object.in_base(running.ok_or_else(damaged)?), 0),
-                Destination::Old(address) => {
-                    (self.object.outside(symbol.name, symbol.address), address.wrapping_sub(symbol.address))
-                }
-            };
-            let addend = distance.cast_signed().wrapping_sub(4 + *behind as i64);
-            self.object.relocate(stub, *offset as u64, RelocationKind::Pc32, target, addend);
-        }
-        tables.add_trampoline(
-            &self.object,
-            stub,
-            symbol.name,
-            &self.old.function(before).ok_or_else(damaged)?,
-            &trampoline,
-        );
-        let len = u64::from(symbol.size).max(JUMP_LEN as u64);
-        Ok(Site {
-            name: symbol.name.to_owned(),
-            symbol: symbol.name.to_owned(),
-            address: symbol.address,
-            jump_address: symbol.address,
-            expected: hex::encode(self.old.build.read(symbol.address, JUMP_LEN as u64).ok_or_else(damaged)?),
-            ranges: vec![Range { start: symbol.address, end: symbol.address + len }],
-            below: Vec::new(),
-            code,
-            entered: None,
-            stub,
-        })
-    }
-
     fn method(&mut self, Revived { old_type, old, new }: &Revived<'_>) -> Method<Target> {
         let of_type = self.old.symbol(*old_type).address;
         let [signature, through_interface, through_reflection] =
@@ -448,11 +404,4 @@ impl Emitter<'_, '_> {
         }
         filled.into_iter().collect()
     }
-}
-
-/// Whether a signal can have preempted a goroutine inside the bytes that become the jump.
-fn is_preemptible(old: &Program<'_, '_>, id: Id) -> bool {
-    let points = old.function(id).map(|function| function.numbered_table(UNSAFE_POINTS));
-    arch::starts_inside_jump(old.bytes(old.symbol(id)))
-        .any(|offset| points.is_none_or(|points| points.value(offset) != UNSAFE))
 }

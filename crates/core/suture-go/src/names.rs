@@ -124,6 +124,14 @@ pub(crate) fn sends(name: &str) -> bool {
     matches!(name, "runtime.chansend1" | "runtime.selectnbsend" | "runtime.selectgo")
 }
 
+/// The functions of the runtime that can receive from a channel.
+pub(crate) const RECEIVERS: [&str; 4] =
+    ["runtime.chanrecv1", "runtime.chanrecv2", "runtime.selectnbrecv", "runtime.selectgo"];
+
+pub(crate) fn receives(name: &str) -> bool {
+    RECEIVERS.contains(&name)
+}
+
 /// Whether the name of a function says that it makes an object or fills in its settings.
 pub(crate) fn is_constructor(name: &str) -> bool {
     let own = name.rsplit('.').next().unwrap_or_default();
@@ -132,6 +140,12 @@ pub(crate) fn is_constructor(name: &str) -> bool {
             first.eq_ignore_ascii_case(word) && !rest.starts_with(char::is_lowercase)
         })
     })
+}
+
+/// Whether the name of a function says that it adds to a queue.
+pub(crate) fn is_push(name: &str) -> bool {
+    let own = name.rsplit('.').next().unwrap_or_default();
+    ["push", "enqueue"].iter().any(|word| own.eq_ignore_ascii_case(word))
 }
 
 /// The package of a function, a variable or a type with a name. Types of the language have an empty one.

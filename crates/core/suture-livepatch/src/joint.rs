@@ -12,12 +12,10 @@
 //! If one is refused before the commit, the others are rolled back. If its last hook refuses after
 //! the commit, only that one is rolled back. The caller sees this in the outcomes.
 
-use std::collections::BTreeSet;
-
 use crate::image::{PatchImage, SWITCH_OFFSET};
-use crate::operation::{Commit, Effect, Input, Now, Operation};
+use crate::operation::{Commit, Effect, Expected, Input, Now, Operation};
 use crate::outcome::{End, Outcome, Refusal};
-use crate::switch::Write;
+use crate::switch::{Write, overlaid, overlap};
 
 /// Operations that commit in the same stop.
 #[derive(Debug, Clone)]
@@ -202,11 +200,23 @@ fn merge_commits(commits: &[(&PatchImage, &Commit)]) -> Commit {
             // One patch may take the place of another.
             match all.expected.iter_mut().find(|known| known.address == expected.address) {
                 Some(known) => known.any_of.extend_from_slice(&expected.any_of),
-                None => all.expected.push(expected.clone()),
+                None => all.expected.push(after(&all.expected, expected)),
             }
         }
     }
     all.writes = writes(commits);
+    all
+}
+
+/// A site may also hold a part of an earlier commit's jump.
+fn after(earlier: &[Expected], expected: &Expected) -> Expected {
+    let mut all = expected.clone();
+    for other in earlier.iter().filter(|other| overlap(other.address, expected.address)) {
+        for theirs in &other.any_of {
+            let mixed = |ours: &[u8; 5]| overlaid((expected.address, *ours), (other.address, *theirs));
+            all.any_of.extend(expected.any_of.iter().map(mixed));
+        }
+    }
     all
 }
 
@@ -216,11 +226,10 @@ fn merge_commits(commits: &[(&PatchImage, &Commit)]) -> Commit {
 /// these writes can leave some patches on and others off. A patch that replaces another is written
 /// after it.
 fn writes(commits: &[(&PatchImage, &Commit)]) -> Vec<Write> {
-    let mut places = BTreeSet::new();
-    let is_apart = commits
-        .iter()
-        .all(|(image, _)| image.record.sites.iter().all(|site| places.insert(site.jump_address)));
-    if !is_apart {
+    let mut places: Vec<_> =
+        commits.iter().flat_map(|(image, _)| &image.record.sites).map(|site| site.jump_address).collect();
+    places.sort_unstable();
+    if places.windows(2).any(|pair| overlap(pair[0], pair[1])) {
         return commits.iter().flat_map(|(_, commit)| commit.writes.clone()).collect();
     }
     let parts = commits.iter().map(|(image, commit)| {

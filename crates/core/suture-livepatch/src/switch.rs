@@ -87,6 +87,17 @@ pub enum SiteState {
     Foreign([u8; JUMP_LEN]),
 }
 
+/// The bytes of one site after a write to another. Two patches may have their jumps at different offsets in a function.
+pub fn overlaid((address, bytes): (u64, [u8; 5]), (other, written): (u64, [u8; 5])) -> [u8; 5] {
+    let distance = address.wrapping_sub(other) as usize;
+    std::array::from_fn(|at| *written.get(distance.wrapping_add(at)).unwrap_or(&bytes[at]))
+}
+
+/// Whether the jumps at two addresses share a byte.
+pub fn overlap(one: u64, other: u64) -> bool {
+    one.abs_diff(other) < JUMP_LEN as u64
+}
+
 /// Classifies the bytes `found` at `site.jump_address`.
 pub fn site_state(site: &RecordedSite, found: [u8; JUMP_LEN]) -> SiteState {
     if found == site.before {

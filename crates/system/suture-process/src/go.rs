@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use suture_delta::go::{GoRuntime, ITAB_TABLE_LEN, OldCode};
 use suture_delta::model::Range;
+use suture_delta::report::AlreadyRun;
 use suture_livepatch::go::{HookState, OldFrames, Runtime, Thread};
 use suture_livepatch::image::{PatchImage, Record, RecordedFunction};
 use suture_livepatch::memory::MemoryError;
@@ -129,6 +130,36 @@ impl TargetProcess {
                 && !other.on.contains(&record.id)
         };
         self.images.iter().filter(|own| !own.head.switch).map(|own| &own.record).filter(is_former).collect()
+    }
+
+    /// The functions of former patches of Go whose results outlast them, and which `record` hasn't judged.
+    ///
+    /// A comparison knows only the old build. It has judged a function that it changes too, and its hook is taken to redo an earlier one.
+    pub fn results_of_former_patches(&self, record: &Record) -> Vec<AlreadyRun> {
+        let active = || self.images.iter().filter(|own| own.head.switch).map(|own| &own.record);
+        let has_hook = |own: &Record| own.hooks.pre_apply.or(own.hooks.post_apply).is_some();
+        let is_judged = |name: &str| {
+            active().flat_map(|own| &own.go).flat_map(|go| &go.old_code).any(|code| code.name == name)
+        };
+        let has_run = |own: &&Record| {
+            own.go.is_some()
+                && self.images.iter().any(|image| image.record.id == own.id && image.head.ever_on)
+        };
+        let mut all = BTreeMap::new();
+        for former in self.former_patches(record).into_iter().filter(has_run) {
+            let hooks = former.hooks;
+            let is_left = hooks.pre_revert.or(hooks.post_revert).is_none() && !active().any(has_hook);
+            let starts = [hooks.pre_apply, hooks.post_apply];
+            let left =
+                former.functions.iter().filter(|own| is_left && starts.contains(&Some(own.range.start)));
+            let lasting = former.already_run.iter().map(|run| &run.function).filter(|name| !is_judged(name));
+            all.extend(lasting.chain(left.map(|own| &own.name)).map(|name| (name, &former.id)));
+        }
+        let describe = |(name, id): (&String, &String)| AlreadyRun {
+            function: name.clone(),
+            why: format!("may have left results of the former patch {id:.12}"),
+        };
+        all.into_iter().map(describe).collect()
     }
 
     /// The variables of the program, and of the patches that are on.

@@ -66,12 +66,12 @@ pub(crate) fn beneath(
     // They are listed in the order of removal.
     for id in leaving {
         let images = target.applied().filter(|image| image.record.id == *id);
-        let mut sites = images.flat_map(|image| &image.record.sites);
-        let leads = |to: u64| switch::jump_bytes(address, to) == bytes;
-        if let Some(site) =
-            sites.find(|site| site.jump_address == address && (leads(site.code) || leads(site.stub)))
-        {
-            bytes = site.before;
+        for site in images.flat_map(|image| &image.record.sites) {
+            let with = |written| switch::overlaid((address, bytes), (site.jump_address, written));
+            let leads = |to: u64| with(switch::jump_bytes(site.jump_address, to)) == bytes;
+            if switch::overlap(address, site.jump_address) && (leads(site.code) || leads(site.stub)) {
+                bytes = with(site.before);
+            }
         }
     }
     bytes

@@ -6,6 +6,7 @@ mod mixed;
 mod modules;
 mod old_state;
 mod preempted;
+mod probed;
 mod refused;
 mod rewritten;
 mod stacked;

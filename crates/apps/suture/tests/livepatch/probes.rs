@@ -28,7 +28,7 @@ impl Probes {
         let mounted = tempfile::tempdir().unwrap();
         let events = mounted.path().to_owned();
         let mount = Command::new("mount").args(["-t", "tracefs", "nodev"]).arg(&events).output().unwrap();
-        let group = format!("suture_{}_{}", std::process::id(), functions[0]);
+        let group = format!("suture_{}_{}", std::process::id(), functions[0].replace('.', "_"));
         let mut probes = Self { events, group, names: Vec::new(), _mounted: mounted };
         assert!(probes.events.join("uprobe_events").exists(), "this test needs uprobes: {mount:?}");
         let bytes = std::fs::read(program).unwrap();
@@ -43,9 +43,10 @@ impl Probes {
                 At::Offset(inside) => ('p', offset + inside),
                 At::Return => ('r', offset),
             };
-            let event = format!("{kind}:{}/{function} {}:{offset:#x}", probes.group, program.display());
+            let name = function.replace('.', "_");
+            let event = format!("{kind}:{}/{name} {}:{offset:#x}", probes.group, program.display());
             probes.say(&event).unwrap();
-            probes.names.push((*function).to_owned());
+            probes.names.push(name);
         }
         probes.enable("1");
         probes

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
+use super::loans::{self, Loan};
 use super::{passing, reach};
 use crate::arch::{self, Action, Operation, PASSED, Place};
 use crate::descriptor::ITAB_METHODS;
@@ -24,6 +25,7 @@ pub(crate) struct Body<'d> {
     pub(crate) previous: Vec<Vec<usize>>,
     /// The distance from its stack pointer to that of its caller.
     frame_size: u64,
+    loans: Vec<Loan>,
 }
 
 /// A field in code: its offset, its target, and the offset in that.
@@ -68,11 +70,23 @@ impl<'d> Body<'d> {
             targets.push(target.map(|id| (id, program.symbol(id).name)));
         }
         let (next, previous) = (vec![Vec::new(); steps.len()], vec![Vec::new(); steps.len()]);
-        let mut body = Self { steps, targets, next, previous, frame_size };
+        let mut body = Self { steps, targets, next, previous, frame_size, loans: Vec::new() };
         body.connect();
+        body.ignore_stack_growth();
         body.add_small_fields();
         body.pass_messages();
+        body.loans = loans::find(program, &body);
         body
+    }
+
+    /// The registers are saved for `morestack` before the frame exists, so those slots are none of the frame's.
+    fn ignore_stack_growth(&mut self) {
+        let call = self
+            .targets
+            .iter()
+            .rposition(|target| target.is_some_and(|(_, name)| name.starts_with("runtime.morestack")));
+        let before = self.steps[..call.unwrap_or(0)].iter_mut().rev();
+        before.take_while(|step| step.action == Action::Copy).for_each(|step| step.reads.clear());
     }
 
     /// A step that moves several words of the frame also moves the fields that begin inside them.
@@ -104,6 +118,12 @@ impl<'d> Body<'d> {
         for at in sends {
             self.steps[at].reads.extend(&slots);
         }
+    }
+
+    /// The slots that an argument of a call points to.
+    pub(super) fn lent(&self, call: usize, argument: Place) -> impl Iterator<Item = Place> {
+        let loans = self.loans.iter().filter(move |loan| (loan.call, loan.argument) == (call, argument));
+        loans.flat_map(|loan| loan.slots.iter().copied())
     }
 
     /// The place in which this function finds a parameter or leaves a result that its caller has in `place`.
@@ -177,6 +197,30 @@ impl<'d> Body<'d> {
         allocators.iter().any(|start| self.callee(at).starts_with(start))
     }
 
+    /// Whether a store fills a new element of a slice.
+    pub(crate) fn appends(&self, store: usize) -> bool {
+        let addresses = |at: usize| {
+            let step = &self.steps[at];
+            let base =
+                step.pointer.filter(|_| at == store || step.action == Action::Compute).map(|(base, _)| base);
+            let operands = step.reads.iter().copied().filter(|_| step.action == Action::Compute);
+            operands
+                .chain(base)
+                .flat_map(move |place| self.origins(at, place))
+                .filter_map(|(origin, _)| origin)
+        };
+        reach([store], 2, addresses).into_iter().any(|at| self.callee(at).starts_with("runtime.growslice"))
+    }
+
+    /// Whether the function appends its argument to a slice, and then wakes the consumer.
+    pub(super) fn enqueues(&self, store: usize) -> bool {
+        let wakes = |at: usize| {
+            at > store && ["runtime.selectnbsend", "sync.(*Cond).Signal"].contains(&self.callee(at))
+        };
+        let mut values = self.steps[store].reads.iter().flat_map(|place| self.origins(store, *place));
+        self.calls().any(wakes) && self.appends(store) && values.all(|(origin, _)| origin.is_none())
+    }
+
     /// Whether it compares a variable with zero, as it does to find out whether that is set.
     pub(crate) fn tests(&self, variable: Id) -> bool {
         self.steps_with(variable).any(|at| self.is_tested(at))
@@ -242,15 +286,30 @@ impl<'d> Body<'d> {
 
     /// The steps that read a value or access memory through it, each with the place where it is then. Copies are skipped.
     pub(crate) fn uses(&self, origin: Option<usize>, place: Place) -> Vec<(usize, Place)> {
-        self.find_uses(origin, place, false)
+        self.find_uses(origin, place, false).0
     }
 
-    /// The same, and the indirect calls that have the value in a register for arguments.
+    /// The same, the indirect calls that have the value in a register for arguments, and the calls that get its address.
     pub(crate) fn possible_uses(&self, origin: Option<usize>, place: Place) -> Vec<(usize, Place)> {
-        self.find_uses(origin, place, true)
+        self.find_uses(origin, place, true).0
     }
 
-    fn find_uses(&self, origin: Option<usize>, place: Place, has_indirect: bool) -> Vec<(usize, Place)> {
+    /// The places that a value is in or is copied to.
+    pub(super) fn places(&self, origin: Option<usize>, place: Place) -> impl Iterator<Item = Place> {
+        self.find_uses(origin, place, false).1.0.into_iter().map(|(place, _)| place)
+    }
+
+    /// Whether an offset from the stack pointer lies in the caller's frame.
+    pub(super) fn is_argument(&self, offset: u64) -> bool {
+        offset >= self.frame_size
+    }
+
+    fn find_uses(
+        &self,
+        origin: Option<usize>,
+        place: Place,
+        has_indirect: bool,
+    ) -> (Vec<(usize, Place)>, Visited) {
         let (mut found, mut copies, mut visited) = (Vec::new(), vec![(origin, place)], Visited::default());
         while let Some((origin, place)) = copies.pop() {
             let (seen, mut open) =
@@ -269,12 +328,17 @@ impl<'d> Body<'d> {
                         _ => found.push((at, place)),
                     }
                 }
+                if has_indirect && step.action == Action::Call {
+                    let loans =
+                        self.loans.iter().filter(|loan| loan.call == at && loan.slots.contains(&place));
+                    found.extend(loans.map(|loan| (at, loan.argument)));
+                }
                 if !self.overwrites(at, place) {
                     open.extend(&self.next[at]);
                 }
             }
         }
-        found
+        (found, visited)
     }
 }
 

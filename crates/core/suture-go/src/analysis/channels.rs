@@ -10,7 +10,6 @@ use crate::names;
 const SELECT: &str = "runtime.selectgo";
 /// The runtime's function for a `select` with one receive and a default.
 const POLL: &str = "runtime.selectnbrecv";
-const RECEIVERS: [&str; 4] = ["runtime.chanrecv1", "runtime.chanrecv2", POLL, SELECT];
 
 /// A send or a receive.
 struct Transfer {
@@ -58,6 +57,27 @@ impl<'p> Analysis<'p, '_> {
         Some((source, element))
     }
 
+    /// Whether one function may send to a channel from which another receives.
+    pub(crate) fn sends_to(&self, sender: Id, receiver: Id) -> bool {
+        let channels = |function: Id, is_meant: fn(&str) -> bool| {
+            let body = self.body(function);
+            let all =
+                body.calls().filter(|at| is_meant(body.callee(*at))).flat_map(|at| transfers(&body, at));
+            // A channel without data only signals an end.
+            all.filter_map(|transfer| self.channel(function, &transfer))
+                .filter(|(_, kind)| *kind != "struct {}")
+                .collect::<Vec<_>>()
+        };
+        self.targets(sender).any(|id| names::sends(self.name(id))) && {
+            let received = channels(receiver, names::receives);
+            channels(sender, names::sends).iter().any(|(ours, element)| {
+                received.iter().any(|(theirs, kind)| {
+                    kind == element && ours.holder.zip(theirs.holder).is_none_or(|(one, other)| one == other)
+                })
+            })
+        }
+    }
+
     /// Where the value arrives that a call sends from a place.
     pub(super) fn receivers_of(&self, function: Id, call: usize, place: Place) -> Vec<Received> {
         let body = self.body(function);
@@ -87,7 +107,7 @@ impl<'p> Analysis<'p, '_> {
                     || holder.is_some_and(|own| own.is_near(self, *user)))
         };
         let mut found = Vec::new();
-        for runtime in RECEIVERS.iter().filter_map(|name| self.program.find(name, false)) {
+        for runtime in names::RECEIVERS.iter().filter_map(|name| self.program.find(name, false)) {
             for user in self.users(runtime).filter(is_near) {
                 let body = self.body(user);
                 for at in body.steps_with(runtime).filter(|at| body.steps[*at].action == Action::Call) {

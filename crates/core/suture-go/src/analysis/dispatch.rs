@@ -1,6 +1,6 @@
 //! Matches the calls through interfaces and function values with the functions that they reach.
 //!
-//! Most of the standard library's interfaces would lead everywhere, and are left out.
+//! Unnamed interfaces and those of the standard library would lead everywhere, so they only connect nearby code.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use super::Analysis;
 use super::body::Origin;
-use super::fields::Holder;
+use super::fields::{Field, Holder};
 use crate::arch::{self, Action, CLOSURE, PASSED};
 use crate::descriptor::{Descriptor, ITAB_METHODS};
 use crate::link_map::{Id, Interface, Kind};
@@ -17,6 +17,9 @@ use crate::names;
 /// A function, and one of its steps.
 type Site = (Id, usize);
 type Sites = Rc<BTreeSet<Site>>;
+type CalledValues = Rc<[(usize, Origin)]>;
+/// The calls through the fields with one owner and name.
+type FieldCalls = HashMap<[String; 2], Vec<Site>>;
 /// The code of the method with one name, for each type that has it.
 type Methods = HashMap<Id, Option<Id>>;
 
@@ -28,11 +31,19 @@ pub(super) struct Dispatch<'d> {
     methods: OnceCell<HashMap<&'d [u8], Methods>>,
     packages: OnceCell<HashMap<&'d str, Vec<Id>>>,
     value_calls: RefCell<HashMap<(Id, bool), Sites>>,
+    called_values: RefCell<HashMap<Id, CalledValues>>,
+    /// For each package.
+    field_calls: RefCell<HashMap<String, FieldCalls>>,
+    callees: RefCell<HashMap<Site, Vec<Id>>>,
 }
 
-fn is_followed(interface: &Interface<'_>) -> bool {
-    let name = names::of_type(interface.name);
-    !names::is_standard(name) && !name.starts_with("interface {") || name == "net.Listener"
+fn is_followed(interface: &Interface<'_>, caller: &str, method: &str) -> bool {
+    let (name, packages) = (names::of_type(interface.name), [caller, method].map(names::package));
+    let is_near = (packages[0] == packages[1] || packages.contains(&"main"))
+        && ![caller, method].into_iter().any(names::is_standard);
+    !names::is_standard(name) && !name.starts_with("interface {")
+        || name == "net.Listener"
+        || is_near && name != "error"
 }
 
 impl<'p, 'd> Analysis<'p, 'd> {
@@ -118,11 +129,12 @@ impl<'p, 'd> Analysis<'p, 'd> {
     pub(super) fn interface_calls(&self, method: Id) -> Vec<Site> {
         let (own, mut found) = (self.name(method).rsplit('.').next().unwrap_or_default(), Vec::new());
         for (interface, index, name, callers) in self.interface_methods() {
+            let is_followed = |caller: &Id| is_followed(interface, self.name(*caller), self.name(method));
             if name == own
-                && is_followed(interface)
+                && callers.iter().any(is_followed)
                 && self.implementations(interface, index).contains(&method)
             {
-                for caller in callers {
+                for caller in callers.iter().filter(|caller| is_followed(caller)) {
                     let body = self.body(*caller);
                     let calls = body.calls().map(|at| (*caller, at));
                     found.extend(calls.filter(|site| self.calls_method(*site, interface, index)));
@@ -132,8 +144,31 @@ impl<'p, 'd> Analysis<'p, 'd> {
         found
     }
 
+    /// The calls of `reflect.Value.Call` in the functions that take a function or the type of a method, and in their callees.
+    pub(super) fn reflected_calls(&self, function: Id) -> Vec<Site> {
+        let Some(call) = self.program.find("reflect.Value.Call", false) else { return Vec::new() };
+        let mut takers = BTreeSet::new();
+        for user in self.users(function) {
+            if !self.is_function(user) {
+                takers.extend(self.users(user).filter(|id| self.is_function(*id)));
+            } else if self.receivers(user, function).iter().any(Option::is_some) {
+                takers.insert(user);
+            }
+        }
+        let is_near = |id: &Id| {
+            !names::is_standard(self.name(*id))
+                && self.users(*id).chain([*id]).any(|user| takers.contains(&user))
+        };
+        let callers = self.users(call).filter(|id| self.is_function(*id)).filter(is_near);
+        callers.flat_map(|id| self.body(id).steps_with(call).map(|at| (id, at)).collect::<Vec<_>>()).collect()
+    }
+
     /// The functions that an indirect call may reach.
-    pub(super) fn callees(&self, site @ (function, at): Site) -> Vec<Id> {
+    pub(super) fn callees(&self, site: Site) -> Vec<Id> {
+        self.dispatch.callees.borrow_mut().entry(site).or_insert_with(|| self.find_callees(site)).clone()
+    }
+
+    fn find_callees(&self, site @ (function, at): Site) -> Vec<Id> {
         let (body, mut found) = (self.body(function), Vec::new());
         // The standard library calls back from everywhere.
         if names::is_standard(self.name(function)) {
@@ -141,11 +176,11 @@ impl<'p, 'd> Analysis<'p, 'd> {
         }
         if !body.calls_value(at) {
             for (interface, index, _, callers) in self.interface_methods() {
-                if callers.contains(&function)
-                    && is_followed(interface)
-                    && self.calls_method(site, interface, index)
-                {
-                    found.extend(self.implementations(interface, index));
+                if callers.contains(&function) && self.calls_method(site, interface, index) {
+                    let all = self.implementations(interface, index).into_iter();
+                    found.extend(
+                        all.filter(|method| is_followed(interface, self.name(function), self.name(*method))),
+                    );
                 }
             }
             return found;
@@ -190,7 +225,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
     fn find_value_calls(&self, function: Id, has_fields: bool) -> BTreeSet<Site> {
         let (mut found, mut seen, mut open) = (BTreeSet::new(), HashSet::new(), Vec::<(Id, Origin)>::new());
         let is_data = |id: &Id| matches!(self.program.symbol(*id).kind, Kind::Variable | Kind::Constant);
-        let tables = super::reach([function], 3, |id| self.users(id).filter(is_data));
+        let tables = super::reach([function], usize::MAX, |id| self.users(id).filter(is_data));
         let mut holders: BTreeSet<_> =
             tables.into_iter().filter(|id| self.is_variable(*id)).map(Holder::Variable).collect();
         let mut packages = BTreeSet::new();
@@ -209,8 +244,9 @@ impl<'p, 'd> Analysis<'p, 'd> {
             }
             let body = self.body(user);
             packages.insert(names::package(self.name(user)));
-            let is_called = |at: &usize| body.calls_value(*at) && body.origins(*at, CLOSURE).contains(&value);
-            found.extend(body.calls().filter(is_called).map(|at| (user, at)));
+            found.extend(
+                self.called_values(user).iter().filter(|(_, from)| *from == value).map(|(at, _)| (user, *at)),
+            );
             let is_code = origin.is_some_and(|at| body.target(at) == Some(function));
             for (at, place) in body.uses(origin, place) {
                 let step = &body.steps[at];
@@ -250,28 +286,53 @@ impl<'p, 'd> Analysis<'p, 'd> {
         }
         for holder in holders.into_iter().filter(|holder| has_fields || matches!(holder, Holder::Variable(_)))
         {
-            let readers: BTreeSet<Id> = match holder {
-                Holder::Variable(id) => self.users(id).filter(|user| self.is_function(*user)).collect(),
-                Holder::Field(field) => {
-                    let all = packages.iter().copied().chain([names::package(field.owner)]);
-                    all.flat_map(|package| self.functions_of(package)).copied().collect()
+            match holder {
+                Holder::Variable(id) => {
+                    for reader in self.users(id).filter(|user| self.is_function(*user)) {
+                        let calls = self.called_values(reader);
+                        let held = calls.iter().filter(|(_, from)| self.is_from(reader, *from, id));
+                        found.extend(held.map(|(at, _)| (reader, *at)));
+                    }
                 }
-            };
-            for reader in readers
-                .into_iter()
-                .filter(|id| arch::may_call_value(self.program.bytes(self.program.symbol(*id))))
-            {
-                let body = self.body(reader);
-                let is_held = |at: &usize| {
-                    body.calls_value(*at)
-                        && body
-                            .origins(*at, CLOSURE)
-                            .into_iter()
-                            .any(|from| self.is_from(reader, from, holder))
-                };
-                found.extend(body.calls().filter(is_held).map(|at| (reader, at)));
+                Holder::Field(field) => {
+                    for package in packages.iter().copied().chain([names::package(field.owner)]) {
+                        found.extend(self.calls_of_field(package, field));
+                    }
+                }
             }
         }
         found
+    }
+
+    /// The calls of function values in a function, with each origin of those.
+    fn called_values(&self, function: Id) -> CalledValues {
+        let find = || {
+            if !arch::may_call_value(self.program.bytes(self.program.symbol(function))) {
+                return CalledValues::default();
+            }
+            let body = self.body(function);
+            let calls = body.calls().filter(|at| body.calls_value(*at));
+            calls.flat_map(|at| body.origins(at, CLOSURE).into_iter().map(move |from| (at, from))).collect()
+        };
+        Rc::clone(self.dispatch.called_values.borrow_mut().entry(function).or_insert_with(find))
+    }
+
+    fn calls_of_field(&self, package: &str, field: Field<'_>) -> Vec<Site> {
+        let key = |field: Field<'_>| [field.owner, field.name].map(str::to_owned);
+        let find = || {
+            let mut all = FieldCalls::new();
+            for reader in self.functions_of(package).iter().copied() {
+                for (at, from) in self.called_values(reader).iter().copied() {
+                    if let Some(Holder::Field(own)) =
+                        self.source(reader, from).and_then(|source| source.holder)
+                    {
+                        all.entry(key(own)).or_default().push((reader, at));
+                    }
+                }
+            }
+            all
+        };
+        let mut known = self.dispatch.field_calls.borrow_mut();
+        known.entry(package.to_owned()).or_insert_with(find).get(&key(field)).cloned().unwrap_or_default()
     }
 }

@@ -13,7 +13,7 @@ const DEPTH_MAX: usize = 6;
 pub(crate) struct Field<'p> {
     /// The innermost struct that has it.
     pub(crate) owner: &'p str,
-    name: &'p str,
+    pub(super) name: &'p str,
     pub(crate) kind: &'p str,
 }
 
@@ -48,17 +48,9 @@ impl<'p> Analysis<'p, '_> {
         self.sources(function, origin).next()
     }
 
-    /// Whether a value is loaded from a holder, or from an object that the holder leads to.
-    pub(super) fn is_from(&self, function: Id, origin: Origin, holder: Holder<'_>) -> bool {
-        let mut sources = self.sources(function, origin);
-        match holder {
-            Holder::Variable(id) => {
-                sources.any(|source| matches!(source.holder, Some(Holder::Variable(own)) if own == id))
-            }
-            Holder::Field(field) => {
-                matches!(sources.next().and_then(|source| source.holder), Some(Holder::Field(own)) if own == field)
-            }
-        }
+    /// Whether a value is loaded from a variable, or from an object that the variable leads to.
+    pub(super) fn is_from(&self, function: Id, origin: Origin, variable: Id) -> bool {
+        self.sources(function, origin).any(|source| source.holder == Some(Holder::Variable(variable)))
     }
 
     /// The source of a value, and then those of the pointers that it is loaded through.
@@ -109,7 +101,10 @@ impl<'p> Analysis<'p, '_> {
             body.origins(at, base).into_iter().find_map(|from| self.pointee(function, from, depth))?;
         let mut field = Field { owner, name: "", kind: owner };
         for _ in 0..DEPTH_MAX {
-            let is_declared = field.kind.contains('.') && !field.kind.starts_with(['[', '*']);
+            // All atomic numbers of one type would otherwise be the same field.
+            let is_atomic =
+                field.kind.starts_with("sync/atomic.Int") || field.kind.starts_with("sync/atomic.Uint");
+            let is_declared = field.kind.contains('.') && !field.kind.starts_with(['[', '*']) && !is_atomic;
             let layout = self.program.facts.layouts.get(field.kind).filter(|_| is_declared);
             let mut members = layout.into_iter().flat_map(|layout| &layout.members);
             let Some((name, start, kind)) =

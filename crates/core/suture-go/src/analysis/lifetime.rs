@@ -1,9 +1,11 @@
 //! Follows a value through calls and channels, to a place that outlives a request.
 
+mod owners;
+
 use std::collections::{HashSet, VecDeque};
 
 use super::body::Origin;
-use super::{Analysis, Body, Input, Output, Sink, passing, reach};
+use super::{Analysis, Input, Output, Sink, passing, reach};
 use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
 use crate::names;
@@ -109,6 +111,10 @@ impl<'a, 'd> Search<'a, 'd> {
     fn finish(mut self) -> Vec<Keeper> {
         let mut seen = HashSet::new();
         while let Some((context, lead)) = self.open.pop_front() {
+            // No hook repairs such a place, so the others can't change the verdict.
+            if !context.is_certain && self.found.iter().any(|keeper| !matches!(keeper, Keeper::Variable(_))) {
+                continue;
+            }
             if seen.insert((
                 context.function,
                 context.change,
@@ -224,6 +230,13 @@ impl<'a, 'd> Search<'a, 'd> {
             (Some(variable), _) => {
                 self.keep(&context.cached_if(body.tests(variable)), at, Keeper::Variable(variable));
             }
+            // Input in a queue is a message on its way, as it is in a channel.
+            _ if !context.is_certain
+                && names::is_push(self.analysis.name(context.function))
+                && body.enqueues(at) =>
+            {
+                self.keep_if_early(context, at)
+            }
             (_, Some((base, _))) => self.add(context, Lead::Behind(at, base)),
             _ => {}
         }
@@ -264,6 +277,8 @@ impl<'a, 'd> Search<'a, 'd> {
         } else if names::is_standard(name) && KEEPING.contains(&method) && place != PASSED[0] {
             let is_cache = body.calls().any(|call| body.callee(call).contains(").Load"));
             self.add(&context.cached_if(is_cache), Lead::Behind(at, PASSED[0]));
+        } else if let Some(destination) = reflected_destination(name, place) {
+            self.add(context, Lead::Behind(at, destination));
         } else if names::is_standard(name)
             && names::package(name) != names::package(analysis.name(context.function))
         {
@@ -332,6 +347,7 @@ impl<'a, 'd> Search<'a, 'd> {
         }
         if self.dispatches(context) || is_computed && context.distance == 0 {
             sites.extend(analysis.interface_calls(context.function));
+            sites.extend(analysis.reflected_calls(context.function));
         }
         let calls =
             sites.into_iter().filter(|(id, at)| self.analysis.body(*id).steps[*at].action == Action::Call);
@@ -365,60 +381,6 @@ impl<'a, 'd> Search<'a, 'd> {
             }
         }
     }
-
-    fn find_owner(&mut self, context: &Context, at: usize, place: Place) {
-        let (analysis, body) = (self.analysis, self.analysis.body(context.function));
-        for (origin, place) in body.origins(at, place) {
-            let Some(origin) = origin else {
-                self.find_owner_in_callers(context, at, place);
-                continue;
-            };
-            let (step, callee) = (&body.steps[origin], body.callee(origin));
-            match body.target(origin) {
-                Some(variable) if analysis.is_variable(variable) => {
-                    self.keep(context, at, Keeper::Variable(variable));
-                }
-                _ if callee.starts_with("runtime.mapa") => {
-                    self.add(&context.cached_if(is_cache(&body, origin)), Lead::Behind(origin, PASSED[1]));
-                }
-                _ if step.action == Action::Call => {
-                    // An object that a caller only lends is the state of some work, such as a parser.
-                    let is_lent =
-                        context.distance > context.calls.len() && (body.steps[at].action != Action::Store);
-                    self.add(&context.doubtful_if(is_lent), Lead::Value((Some(origin), place)));
-                }
-                _ => {
-                    let base = step.pointer.map(|(base, _)| base).or(step.reads.first().copied());
-                    self.open.extend(base.map(|base| (context.clone(), Lead::Behind(origin, base))));
-                }
-            }
-        }
-    }
-
-    fn find_owner_in_callers(&mut self, context: &Context, at: usize, place: Place) {
-        let (analysis, function) = (self.analysis, context.function);
-        for (outer, call) in self.callers(context).into_iter().filter(|_| PASSED.contains(&place)) {
-            self.add(&outer, Lead::Behind(call, place));
-        }
-        self.keep_if_constructor(context);
-        // An option of a constructor is a closure that takes only the object.
-        let signature = analysis.program.facts.signature(analysis.program.symbol(function).address);
-        let is_option = names::is_numbered_function(analysis.name(function))
-            && place == PASSED[0]
-            && signature.iter().filter(|parameter| !parameter.is_result).count() == 1
-            && analysis.body(function).calls().next().is_none();
-        let is_early = |site: &(Id, usize)| analysis.runs_at(*site).only_once().is_some();
-        if is_option && let Some((maker, _)) = analysis.sites(function).into_iter().find(is_early) {
-            self.keep(context, at, Keeper::Function(maker));
-        }
-        // The receiver of a handler is registered once.
-        let name = analysis.name(function);
-        if name.ends_with(".ServeHTTP") && place == PASSED[0]
-            || name.ends_with("-fm") && !PASSED.contains(&place)
-        {
-            self.keep(context, at, Keeper::Function(function));
-        }
-    }
 }
 
 impl Context {
@@ -444,24 +406,21 @@ impl Context {
     }
 }
 
+/// The argument behind which a function stores the one in `place` by reflection.
+fn reflected_destination(function: &str, place: Place) -> Option<Place> {
+    /// The words of a `reflect.Value`, or of a slice.
+    const FIRST_LEN: usize = 3;
+    if PASSED[..FIRST_LEN].contains(&place) {
+        (function.starts_with("encoding/") && function.ends_with(".Unmarshal"))
+            .then_some(PASSED[FIRST_LEN + 1])
+    } else {
+        (function.starts_with("reflect.Value.Set") || function == "reflect.Copy").then_some(PASSED[1])
+    }
+}
+
 /// Whether an output is what other functions, or the standard library, make of a parameter. Most such values are parsed input.
 fn is_transformed(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
     let is_call = |input: &Input<'_>| matches!(input, Input::Symbol(name) if !names::is_runtime(name) && analysis.program.find(name, false).is_some_and(|id| analysis.is_function(id)));
     output.inputs.iter().any(|input| matches!(input, Input::Parameter(_)))
         && (names::is_standard(analysis.name(function)) || output.inputs.iter().any(is_call))
-}
-
-/// Whether a function looks into a map of some type, calls another function, and then assigns to the map.
-fn is_cache(body: &Body<'_>, assignment: usize) -> bool {
-    let kind = |at| body.origins(at, PASSED[0]).into_iter().find_map(|(origin, _)| body.target(origin?));
-    let is_lookup =
-        |at: &usize| body.callee(*at).starts_with("runtime.mapaccess") && kind(*at) == kind(assignment);
-    body.calls().filter(is_lookup).any(|lookup| {
-        // The way round a serving loop belongs to another request.
-        let later =
-            reach([lookup], usize::MAX, |at| body.next[at].iter().copied().filter(move |to| *to > lookup));
-        let computes =
-            |at: &usize| body.steps[*at].action == Action::Call && !names::is_runtime(body.callee(*at));
-        later.contains(&assignment) && later.range(..assignment).any(computes)
-    })
 }

@@ -85,7 +85,9 @@ impl<'d> Analysis<'_, 'd> {
                             Place::Slot(_) if names::sends(callee) => Sink::Argument(callee, IN_FRAME),
                             _ => Sink::Argument(callee, place),
                         };
-                        all.push(Output { place, ..slicer.output(at, sink, body.origins(at, place)) });
+                        let parts = body.lent(at, place).chain([place]);
+                        let origins = parts.flat_map(|part| body.origins(at, part)).collect();
+                        all.push(Output { place, ..slicer.output(at, sink, origins) });
                     }
                 }
                 (Action::Call, None, _) => {

@@ -28,7 +28,7 @@ const WAITS: [&str; 10] = [
 const READS: [&str; 4] = ["Read", "syscall.read", "syscall.Read", "internal/poll.(*FD).Read"];
 /// How many calls may lie between a loop and the function that waits.
 const WAIT_DEPTH: usize = 4;
-/// A function with more direct and indirect callers is taken to serve too.
+/// A function with more direct and indirect callers is taken to run both at startup and later.
 const CALLERS_MAX: usize = 256;
 
 /// The beginning of code that runs once.
@@ -72,6 +72,9 @@ impl<'d> Analysis<'_, 'd> {
         // Loops are looked for only on the ways that lead to a root, since that needs decoding.
         let (mut calls, mut roots) = (Vec::new(), Vec::new());
         while let Some(id) = open.pop_front() {
+            if seen.len() > CALLERS_MAX {
+                return Runs { roots: vec![Root::Startup], later: true };
+            }
             if self.is_root(id) {
                 roots.push((id, Root::Startup));
                 continue;
@@ -81,7 +84,7 @@ impl<'d> Analysis<'_, 'd> {
                 for receiver in self.receivers(user, id) {
                     match receiver {
                         Some(name) if is_once(name) => roots.push((id, Root::Once(user))),
-                        None | Some("runtime.newproc") if seen.len() < CALLERS_MAX => {
+                        None | Some("runtime.newproc") => {
                             calls.push((user, id));
                             open.extend(seen.insert(user).then_some(user));
                         }

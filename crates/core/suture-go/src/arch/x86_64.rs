@@ -2,18 +2,19 @@
 
 mod blocks;
 mod operations;
+mod trampoline;
 mod wake;
 
 use std::ops::Range;
 
-use iced_x86::{Code, Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind, Register};
+use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind, Register};
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
-use suture_delta::model::JUMP_LEN;
 
 pub(crate) use operations::{
-    Action, BARRIER_BUFFER, CLOSURE, FLOATS, Operation, PASSED, Place, operations, slots,
+    Action, BARRIER_BUFFER, CLOSURE, FLOATS, Operation, PASSED, Place, is_negative, operations, slots,
 };
+pub(crate) use trampoline::{Destination, Jump, Trampoline};
 pub(crate) use wake::{Wake, WakeField};
 
 /// The byte between functions.
@@ -58,8 +59,6 @@ pub(crate) struct Flow {
     pub(crate) ends: bool,
     /// The instructions that are part of a loop.
     pub(crate) loops: Vec<Range<usize>>,
-    /// Whether it jumps to one of the bytes that a patch overwrites, after the first.
-    pub(crate) enters_jump: bool,
 }
 
 pub(crate) fn flow(code: &[u8]) -> Flow {
@@ -76,7 +75,6 @@ pub(crate) fn flow(code: &[u8]) -> Flow {
             continue;
         };
         flow.ends |= to >= code.len() as u64;
-        flow.enters_jump |= to < JUMP_LEN as u64;
         edges.push((index, all.partition_point(|own| own.ip() < to) as u32));
     }
     let graph = DiGraph::<(), ()>::from_edges(edges);
@@ -217,128 +215,14 @@ pub(crate) fn are_alike(old: (&[u8], u64), new: (&[u8], u64), is_address: impl F
     plain(old) == plain(new)
 }
 
-/// Where a field of a trampoline leads.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Destination {
-    Switch,
-    NewCode,
-    /// The code of a base patch.
-    Base,
-    /// An address in the old build.
-    Old(u64),
-}
-
-/// Code that goes to the new function if the switch is on, and else does what the old one's first bytes did.
-///
-/// It changes only the flags, which no Go function gets from its caller.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Trampoline {
-    pub(crate) code: Vec<u8>,
-    /// The offset of each relative field, where it leads, and how many bytes of its instruction follow it.
-    pub(crate) fields: Vec<(usize, Destination, usize)>,
-    /// Where each piece ends, and the offset in the old function whose frame it has.
-    pub(crate) origins: Vec<(u32, u32)>,
-}
-
-impl Trampoline {
-    fn begun() -> Self {
-        let mut own = Self::default();
-        own.push(&[0x80, 0x3d], Destination::Switch, &[0], 0);
-        own.push(&[0x0f, 0x85], Destination::NewCode, &[], 0);
-        own
-    }
-
-    /// For a function whose first bytes are the jump of a base patch.
-    pub(crate) fn over_base() -> Self {
-        let mut own = Self::begun();
-        own.push(&[0xe9], Destination::Base, &[], 0);
-        own
-    }
-
-    /// `None` if the first bytes can't run elsewhere.
-    pub(crate) fn of(code: &[u8], address: u64) -> Option<Self> {
-        let mut own = Self::begun();
-        let mut decoder = Decoder::with_ip(64, code, address, DecoderOptions::NONE);
-        while decoder.position() < JUMP_LEN {
-            let (offset, instruction) = (decoder.position(), decoder.decode());
-            let bytes =
-                code.get(offset..decoder.position()).filter(|_| instruction.code() != Code::INVALID)?;
-            match (instruction.flow_control(), branch(&instruction)) {
-                (FlowControl::Call | FlowControl::IndirectCall, _) => return None,
-                (FlowControl::UnconditionalBranch, Some(to)) => {
-                    own.push(&[0xe9], Destination::Old(to), &[], offset);
-                    return Some(own);
-                }
-                (_, Some(to)) => match bytes {
-                    [short @ 0x70..=0x7f, _] => {
-                        own.push(&[0x0f, short + 0x10], Destination::Old(to), &[], offset);
-                    }
-                    [0x0f, near @ 0x80..=0x8f, ..] => {
-                        own.push(&[0x0f, *near], Destination::Old(to), &[], offset);
-                    }
-                    _ => return None,
-                },
-                _ if instruction.is_ip_rel_memory_operand() => {
-                    let at = decoder.get_constant_offsets(&instruction).displacement_offset();
-                    own.push(
-                        &bytes[..at],
-                        Destination::Old(instruction.ip_rel_memory_address()),
-                        &bytes[at + 4..],
-                        offset,
-                    );
-                }
-                _ => {
-                    own.code.extend(bytes);
-                    own.origins.push((own.code.len() as u32, offset as u32));
-                }
-            }
-            if matches!(instruction.flow_control(), FlowControl::Return | FlowControl::IndirectBranch) {
-                return Some(own);
-            }
-        }
-        own.push(&[0xe9], Destination::Old(decoder.ip()), &[], decoder.position());
-        Some(own)
-    }
-
-    fn push(&mut self, before: &[u8], to: Destination, after: &[u8], origin: usize) {
-        self.fields.push((self.code.len() + before.len(), to, after.len()));
-        self.code.extend([before, &[0; 4], after].concat());
-        self.origins.push((self.code.len() as u32, origin as u32));
-    }
-}
-
-/// The offsets of the instructions that begin inside the jump of a patch.
-pub(crate) fn starts_inside_jump(code: &[u8]) -> impl Iterator<Item = u32> {
-    instructions(code, 0)
-        .skip(1)
-        .map(|instruction| instruction.ip() as u32)
-        .take_while(|offset| *offset < JUMP_LEN as u32)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_trampoline_repeats_the_check_of_the_stack_with_a_far_jump() {
-        let trampoline = Trampoline::of(&[0x49, 0x3b, 0x66, 0x10, 0x76, 0x20, 0x55], 0x1000).unwrap();
-        assert_eq!(trampoline.code[13..], [0x49, 0x3b, 0x66, 0x10, 0x0f, 0x86, 0, 0, 0, 0, 0xe9, 0, 0, 0, 0]);
-        assert_eq!(
-            trampoline.fields[2..],
-            [(19, Destination::Old(0x1026), 0), (24, Destination::Old(0x1006), 0)]
-        );
-    }
-
-    #[test]
     fn a_jump_backwards_is_no_loop_unless_it_comes_again() {
         assert!(flow(&[0x90, 0xeb, 0x01, 0xc3, 0x90, 0xeb, 0xfc]).loops.is_empty());
         let endless = flow(&[0x90, 0x90, 0xeb, 0xfd]);
-        assert_eq!((endless.loops.len(), endless.ends, endless.enters_jump), (2, false, true));
-    }
-
-    #[test]
-    fn a_call_can_not_be_moved_and_a_return_ends_the_trampoline() {
-        assert!(Trampoline::of(&[0x55, 0xe8, 0, 0, 0, 0], 0).is_none());
-        assert_eq!(Trampoline::of(&[0x31, 0xc0, 0xc3], 0).unwrap().code[13..], [0x31, 0xc0, 0xc3]);
+        assert_eq!((endless.loops.len(), endless.ends), (2, false));
     }
 }

@@ -54,6 +54,19 @@ impl<'p, 'd> Edits<'p, 'd> {
         )
     }
 
+    /// Its closures count as part of a function, and so do the helpers that only its build has.
+    pub(super) fn parts(&self, side: usize, function: Id) -> BTreeSet<Id> {
+        let (analysis, other) = (&self.sides[side], self.sides[1 - side].program);
+        let is_part = |id: &Id| {
+            let name = analysis.name(*id);
+            analysis.is_function(*id)
+                && other.namesake(analysis.program.symbol(*id)).is_none()
+                && (!names::is_standard(name)
+                    || names::package(name) == names::package(analysis.name(function)))
+        };
+        reach([function], usize::MAX, |id| analysis.targets(id).filter(is_part))
+    }
+
     /// `changed` has each function on both sides, and whether it is replaced.
     pub(super) fn of(
         pairs: &'p Pairs<'p, 'd>,

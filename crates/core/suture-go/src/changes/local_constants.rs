@@ -62,6 +62,15 @@ pub(super) fn compare(edits: &Edits<'_, '_>, options: &Options) -> Vec<Refusal> 
             let has_moved = !is.stored.is_subset(&was.stored) && !was.tested.is_subset(&is.tested);
             was.stored.intersection(&is.tested).find(|number| has_moved && **number != 0)
         });
+        let reused = reused.copied().or_else(|| {
+            // Calls don't show which numbers share a place, so each constant has to be both passed and tested.
+            let [was, is] = [0, 1].map(|side| in_calls(&edits.sides[side], edit.ids[side]));
+            let has_moved = !is.stored.is_subset(&was.stored)
+                && was.tested.difference(&is.tested).any(|number| was.stored.contains(number));
+            let is_reused =
+                |number: &u64| *number != 0 && was.stored.contains(number) && is.stored.contains(number);
+            is.tested.iter().copied().find(is_reused).filter(|_| has_moved)
+        });
         // The author has already accepted the renumbered constants of a package.
         let is_accepted = || {
             options.data.get(name) == Some(&DataAction::Keep)
@@ -129,18 +138,38 @@ fn numbers<'p, 'd: 'p>(analysis: &Analysis<'p, 'd>, function: Id) -> BTreeMap<Ce
     all
 }
 
+/// The constants that a function passes to its helpers as numbers, and those that it compares their results with.
+fn in_calls(analysis: &Analysis<'_, '_>, function: Id) -> Numbers {
+    let mut all = Numbers::default();
+    for body in parts(analysis, function).into_iter().map(|part| analysis.body(part)) {
+        for at in body.calls().filter(|at| !names::is_standard(body.callee(*at))) {
+            let Some(callee) = body.target(at) else { continue };
+            let arguments = analysis.words(callee, false).flat_map(|place| body.origins(at, place));
+            let constants = arguments.filter_map(|(from, _)| from).filter(|from| is_constant(&body, *from));
+            all.stored.extend(constants.map(|from| body.steps[from].number));
+            let uses = analysis.words(callee, true).flat_map(|place| body.uses(Some(at), place));
+            let tests = uses
+                .map(|(user, _)| &body.steps[user])
+                .filter(|user| user.action == Action::Compare && user.pointer.is_none());
+            all.tested.extend(tests.map(|test| test.number));
+        }
+    }
+    all
+}
+
+fn is_constant(body: &Body<'_>, at: usize) -> bool {
+    let step = &body.steps[at];
+    step.action == Action::Compute
+        && body.targets[at].is_none()
+        && step.address.is_none()
+        && step
+            .reads
+            .iter()
+            .all(|place| step.number == 0 && step.reads.len() == 2 && step.writes.first() == Some(place))
+}
+
 /// The constants that a store writes, directly or through a register.
 fn stored(body: &Body<'_>, at: usize) -> Vec<u64> {
-    let is_constant = |at: &usize| {
-        let step = &body.steps[*at];
-        step.action == Action::Compute
-            && body.targets[*at].is_none()
-            && step.address.is_none()
-            && step
-                .reads
-                .iter()
-                .all(|place| step.number == 0 && step.reads.len() == 2 && step.writes.first() == Some(place))
-    };
     // A conditional move chooses between its operands.
     let operands = |step: usize| {
         let reads = &body.steps[step].reads;
@@ -154,7 +183,7 @@ fn stored(body: &Body<'_>, at: usize) -> Vec<u64> {
     }
     reach([at], usize::MAX, operands)
         .into_iter()
-        .filter(is_constant)
+        .filter(|at| is_constant(body, *at))
         .map(|at| body.steps[at].number)
         .collect()
 }

@@ -1,8 +1,10 @@
 //! Finds the frames that must not call the other build's functions, so that a switch has to wait for them.
 //!
 //! Independent changes of a caller and a callee need no wait. Changes depend on each other if work moves between the two,
-//! if the caller passes something else, or if two functions change a lock or a variable that spans both.
+//! if an argument, a result or a message changes its meaning, or if two functions change a lock or a variable that spans both.
 
+mod messages;
+mod results;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +20,7 @@ use crate::arch::Action;
 use crate::link_map::Id;
 use work::{Difference, Work};
 
-/// How many calls may lie between two functions that belong together and their common caller.
+/// Within how many calls the common caller of two functions that belong together is looked for first.
 const PAIR_DEPTH: usize = 3;
 const ON_STACK: &str = "has an object on its stack that the other build has on the heap";
 
@@ -65,12 +67,13 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
         }
         for (inner, below) in replaced() {
             let (callee, above) = (inner.ids[side], std::cell::OnceCell::new());
-            for (outer, _) in
+            for (outer, work) in
                 all.iter().filter(|(outer, work)| outer.ids != inner.ids && work.depends_on(below, side))
             {
                 let function = outer.ids[side];
                 if above.get_or_init(|| callers(analysis, [callee], usize::MAX)).contains(&function)
                     || may_call_indirectly(analysis, function, callee)
+                    || work.belongs_with(below) && messages::feeds(analysis, callee, function)
                 {
                     found.wait(
                         side,
@@ -79,6 +82,20 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
                     );
                 }
             }
+        }
+    }
+    for edit in &edits.all {
+        if let Some(callee) = results::reinterpreted(edits, edit) {
+            for (side, id) in edit.ids.into_iter().enumerate() {
+                found.wait(
+                    side,
+                    id,
+                    format!("reads the result of {callee} in another way than the other build"),
+                );
+            }
+        }
+        if let Some(sender) = messages::sender_of_new_kind(edits, edit) {
+            found.wait(0, edit.ids[0], format!("has no case for a message that the new {sender} sends"));
         }
     }
     for (first, earlier) in replaced() {
@@ -102,7 +119,11 @@ impl Mixed {
         let [first, second] = pair.map(|edit| edits.sides[0].name(edit.ids[0]));
         let mut has_caller = false;
         for (side, analysis) in edits.sides.iter().enumerate() {
-            let above = pair.map(|edit| callers(analysis, [edit.ids[side]], PAIR_DEPTH));
+            let within = |depth| pair.map(|edit| callers(analysis, [edit.ids[side]], depth));
+            let mut above = within(PAIR_DEPTH);
+            if !is_lock && above[0].is_disjoint(&above[1]) {
+                above = within(usize::MAX);
+            }
             for function in above[0].intersection(&above[1]) {
                 let body = analysis.body(*function);
                 let [mut starts, ends] = [0, 1].map(|index| {

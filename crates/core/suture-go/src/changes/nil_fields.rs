@@ -4,7 +4,7 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::RESTART;
 use super::edits::{Edit, Edits};
-use crate::analysis::{Analysis, Body, Change, Field, Input, Output, Search, Sink, reach};
+use crate::analysis::{Analysis, Change, Field, Input, Output, Search, Sink};
 use crate::arch::Action;
 use crate::link_map::Id;
 
@@ -40,7 +40,7 @@ pub(super) fn compare(edits: &Edits<'_, '_>) -> Vec<Refusal> {
         });
         added.retain(|(output, access)| {
             access.field.is_none_or(may_be_live)
-                && !appends(&new.body(maker.ids[1]), output.at)
+                && !new.body(maker.ids[1]).appends(output.at)
                 && !known.iter().any(|(_, other)| access.may_be(*other))
                 && !Search::keepers(new, maker.ids[1], &[(*output, Change::Computed)]).is_empty()
         });
@@ -65,18 +65,6 @@ pub(super) fn compare(edits: &Edits<'_, '_>) -> Vec<Refusal> {
 fn sets_pointer(output: &Output<'_>) -> bool {
     matches!(output.sink, Sink::Field(_))
         && output.inputs.iter().any(|input| matches!(input, Input::Symbol(_)))
-}
-
-/// Whether a store fills a new element of a slice.
-fn appends(body: &Body<'_>, store: usize) -> bool {
-    let addresses = |at: usize| {
-        let step = &body.steps[at];
-        let base =
-            step.pointer.filter(|_| at == store || step.action == Action::Compute).map(|(base, _)| base);
-        let operands = step.reads.iter().copied().filter(|_| step.action == Action::Compute);
-        operands.chain(base).flat_map(move |place| body.origins(at, place)).filter_map(|(origin, _)| origin)
-    };
-    reach([store], 2, addresses).into_iter().any(|at| body.callee(at).starts_with("runtime.growslice"))
 }
 
 /// How often a function loads a field, and how often it compares it with nil.

@@ -9,6 +9,7 @@ use suture_diff::Options;
 
 use super::RESTART;
 use super::pairs::{Apart, Pairs};
+use crate::analysis::Analysis;
 use crate::arch;
 use crate::descriptor::Descriptor;
 use crate::link_map::{Id, Kind};
@@ -28,6 +29,7 @@ pub(super) struct Found {
 
 pub(super) fn find(pairs: &Pairs<'_, '_>, options: &Options) -> Found {
     let (old, mut found) = (pairs.old, Found::default());
+    let analysis = std::cell::LazyCell::new(|| Analysis::new(old));
     for (id, ..) in pairs.replaced() {
         found.add(old, id, 0, true);
     }
@@ -43,7 +45,10 @@ pub(super) fn find(pairs: &Pairs<'_, '_>, options: &Options) -> Found {
         let is_value = users().any(|(user, symbol)| {
             names::is_function_value(symbol.name) && old.users(user).iter().any(is_part_of_fix)
         });
-        if is_value || why.is_some() && users().any(|(_, symbol)| symbol.kind == Kind::Itab) {
+        // A value that is only passed down ends with the frame of its maker, which is counted.
+        if is_value && !analysis.is_only_passed_down(id)
+            || why.is_some() && users().any(|(_, symbol)| symbol.kind == Kind::Itab)
+        {
             found.refusals.push(unreachable_values(old, id, why));
         }
         let size = closure_size(old, id);

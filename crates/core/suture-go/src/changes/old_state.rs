@@ -57,7 +57,7 @@ fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id,
             && !old.name(*id).ends_with(",error")
     };
     let keeper = |function: Id| {
-        let tables = reach([function], 2, |id| old.users(id).filter(is_table));
+        let tables = reach([function], usize::MAX, |id| old.users(id).filter(is_table));
         let is_taker = |user: Id, id: Id| {
             old.is_function(user) && is_removed(user) && old.receivers(user, id).iter().any(Option::is_some)
         };
@@ -82,10 +82,16 @@ fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id,
 fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<String> {
     let ([old, new], [before, after]) = (&edits.sides, edit.ids);
     let runs = old.runs(before);
-    let mut keepers: Vec<_> = Search::keepers(old, before, &outdated(old, edit, counted))
-        .into_iter()
-        .map(|keeper| (old, keeper))
-        .collect();
+    let mut outputs = outdated(old, edit, counted);
+    let mut found = Search::keepers(old, before, &outputs);
+    if !found.is_empty() {
+        let (live, len) = (old.outside_tests(before), outputs.len());
+        outputs.retain(|(output, _)| live.contains(&output.at));
+        if outputs.len() < len {
+            found = Search::keepers(old, before, &outputs);
+        }
+    }
+    let mut keepers: Vec<_> = found.into_iter().map(|keeper| (old, keeper)).collect();
     if !runs.roots.is_empty() || old.is_guarded(before) {
         let is_added = |output: &&Output<'_>| {
             !matches!(output.sink, Sink::Result(_))

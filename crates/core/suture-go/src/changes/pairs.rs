@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 use suture_delta::model::JUMP_LEN;
 use suture_diff::Options;
 
-use crate::arch::{self, Trampoline};
+use crate::arch::{self, Jump, Trampoline};
 use crate::link_map::{Form, Id, Kind};
 use crate::module::ARGUMENTS;
 use crate::names;
@@ -196,7 +196,7 @@ impl<'p, 'd> Pairs<'p, 'd> {
             () if !(symbol.is_named || is_alone && self.is_made_alike(pair.old, 0)) => Some(Apart::Captures),
             () if !self.has_same_signature(pair) => Some(Apart::Signature),
             () if has_other_dictionary && symbol.name.contains("[go.shape.") => Some(Apart::Dictionary),
-            () if self.trampoline(pair.old).is_none() => Some(Apart::Entry),
+            () if self.trampoline(pair.old, Jump::default()).is_none() => Some(Apart::Entry),
             () => None,
         }
     }
@@ -235,15 +235,15 @@ impl<'p, 'd> Pairs<'p, 'd> {
     }
 
     /// The trampoline for a function of the old build, if its first bytes can become a jump.
-    pub(crate) fn trampoline(&self, old: Id) -> Option<Trampoline> {
+    pub(crate) fn trampoline(&self, old: Id, jump: Jump) -> Option<Trampoline> {
         let symbol = self.old.symbol(old);
         let code = self.old.bytes(symbol);
         let behind =
             self.old.build.read(symbol.address, JUMP_LEN as u64)?.get(code.len()..).unwrap_or_default();
         // Two writes would be needed across pages, but functions are aligned.
         let has_room = behind.iter().all(|byte| *byte == arch::PADDING) && symbol.address.is_multiple_of(8);
-        let is_open = has_room && self.old.function(old).is_some() && !arch::flow(code).enters_jump;
-        Trampoline::of(code, symbol.address).filter(|_| is_open)
+        let is_open = has_room && self.old.function(old).is_some();
+        Trampoline::of(code, symbol.address, jump).filter(|_| is_open)
     }
 
     fn is_redirected(&self, pair: &Pair) -> bool {

@@ -5,7 +5,7 @@ use suture_livepatch::image::{ImageState, PatchImage, Record};
 use suture_livepatch::joint::JointOperation;
 use suture_livepatch::operation::{Effect, Goal, Input, Now, Operation};
 use suture_livepatch::outcome::{End, Outcome, Refusal};
-use suture_livepatch::switch::{Direction, Write};
+use suture_livepatch::switch::{Direction, Write, overlaid};
 
 use crate::model::{ALL_HOOKS, HOOK, Killed, Model, NO_HOOKS, fresh, record};
 
@@ -93,12 +93,18 @@ fn if_one_is_refused_neither_is_switched() {
 /// had written is expected.
 #[test]
 fn one_takes_the_place_of_the_other() {
+    [0, 1, 4].into_iter().for_each(replace_at);
+}
+
+/// The new jumps lie `distance` bytes behind the old ones.
+fn replace_at(distance: u64) {
     let old = dark(0, NO_HOOKS);
     let mut new = dark(1, NO_HOOKS);
     for (site, old) in new.record.sites.iter_mut().zip(&old.record.sites) {
-        (site.entry, site.jump_address, site.before) = (old.entry, old.jump_address, old.before);
+        (site.entry, site.jump_address) = (old.entry, old.jump_address + distance);
+        site.before = overlaid((site.jump_address, site.before), (old.jump_address, old.before));
     }
-    let mut model = model(std::slice::from_ref(&old));
+    let mut model = model(&[old.clone(), new.clone()]);
     assert!(run(&mut model, std::slice::from_ref(&old), ON).is_ok());
     let mut running = old.clone();
     running.head.switch = true;

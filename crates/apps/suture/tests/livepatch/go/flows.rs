@@ -6,7 +6,7 @@ use crate::support::finish;
 
 /// Each function `by…` has made a value that lives on. The functions `passing…` take the same ways, and their values don't.
 const FLOWS: &str = r#"package main
-import ("bufio"; "os"; «|"example.org/own/hook"»)
+import ("bufio"; "io"; "os"; "reflect"; «|"example.org/own/hook"»)
 type limits struct{ most int }
 type large struct{ name string; sizes [40]int; strict bool; tries int32; most int }
 type source interface{ most() int }
@@ -71,7 +71,43 @@ func byHalfRepair() { current = &struct{ a, b int }{«11, 12|21, 22»} }
 var current *struct{ a, b int }
 func byReadingHook() { third = «13|23» }
 func passingRepaired() { fourth = «14|24» }
+var lent, filled, listed, written, read, reflected, called, verdict, parsed int
+var writer, reader = io.ByteWriter(&local{}), io.ByteReader(&local{})
+func byLocal(n int) { l := limits{n + «10|20»}; adopt(&l) }
+func adopt(l *limits) { lent = l.most }
+func passingLocal(n int) { l := limits{n + «10|20»}; show(&l) }
+func show(l *limits) { println(l.most) }
+func byLocalOfCaller(l *limits) { l.most = «10|20» }
+func byList(n int) { list(n, n + «10|20») }
+func list(all ...int) { for _, n := range all { listed = n } }
+func (l *local) WriteByte(b byte) error { written = int(b); return nil }
+func (l *local) ReadByte() (byte, error) { return byStandardResult(), nil }
+func byStandardArgument() { writer.WriteByte(«1|2») }
+func byStandardResult() byte { return «1|2» }
+func byReflectedStore() { reflect.ValueOf(&reflected).Elem().SetInt(«1|2») }
+func byReflectedCall() *limits { return &limits{«1|2»} }
+func invoke(f any) { called = reflect.ValueOf(f).Call(nil)[0].Interface().(*limits).most }
+type dialer struct{ testHooks, usedTestHooks *limits }
+var dial, testHookDial = &dialer{}, (*limits)(nil)
+func passingTestHook(d *dialer) { «if d.testHooks != nil { down3(7) }; if testHookDial != nil { down3(8) };|» down3(9) }
+func byUsedHook(d *dialer) { «if d.usedTestHooks != nil { down3(7) };|» down3(9) }
+type queue struct{ all []int; wake chan bool }
+var outgoing, rules = &queue{}, &queue{}
+func (q *queue) push(n int) { q.all = append(q.all, n); select { case q.wake <- true: default: } }
+func (q *queue) add(n int) { q.all = append(q.all, n) }
+func twice(n int) int { return 2 * n }
+func passingQueue(n int) int { return twice(n) + «10|20» }
+func byRule(n int) int { return twice(n) + «10|20» }
+func indirectly(n int) {
+	outgoing.push(passingQueue(n)); rules.add(byRule(n))
+	dial.usedTestHooks = &limits{}; passingTestHook(dial); byUsedHook(dial)
+	var l limits
+	byLocalOfCaller(&l); filled = l.most
+	b, _ := reader.ReadByte(); read = int(b)
+	byLocal(n); passingLocal(n); byList(n); byStandardArgument(); byReflectedStore(); invoke(byReflectedCall)
+}
 func answer(n int) {
+	indirectly(n)
 	returned, made, far, rate = from.most(), s.make(), up6(n), byFloat()
 	println(gauge.most(), s.peek(), handler(), fallback())
 	byInterfaceArgument(); passingInterfaceArgument(); byFieldArgument(); passingFieldArgument()
@@ -96,10 +132,19 @@ fn flows(version: &str) {
         "main.byInterfaceResult makes values that main.returned keeps",
         "main.byLargeArgument makes values that main.argument keeps",
         "main.byLargeResult makes values that main.s keeps",
+        "main.byList makes values that main.listed keeps",
+        "main.byLocal makes values that main.lent keeps",
+        "main.byLocalOfCaller makes values that main.filled keeps",
         "main.byReadingHook makes values that main.third keeps",
+        "main.byReflectedCall makes values that main.called keeps",
+        "main.byReflectedStore makes values that main.reflected keeps",
         "main.byRemoval is removed, but main.handler keeps it as a value",
+        "main.byRule makes values that main.rules keeps",
         "main.bySelect makes values that main.selected keeps",
         "main.bySmallField makes values that main.tries keeps",
+        "main.byStandardArgument makes values that main.written keeps",
+        "main.byStandardResult makes values that main.read keeps",
+        "main.byUsedHook makes values that main.deep keeps",
         "main.enrol.func1 is removed, but main.fallback keeps it as a value",
     ];
     let (_, built) = changed(version, FLOWS, "");
@@ -133,12 +178,19 @@ func login(name string) bool {
 	if name == "root" { roles[name] = admin } else if len(name) > 5 { roles[name] = guest }
 	return roles[name] == admin
 }
+func set(name string, role int) { roles[name] = role }
+func get(name string) int { return roles[name] }
+func grant(name string) bool {
+	const ( nobody = iota; «|banned;» admin; guest )
+	if name == "root" { set(name, admin) } else if len(name) > 5 { set(name, guest) }
+	return get(name) == admin
+}
 func extended(n int) bool { const ( open = 1; closed = 2; «|broken = 3» ); if n > 9 { state = open }; if n < 0 { state = closed }; «|if n == 5 { state = broken };» return state == closed }
 func clamp() { if most > «10|20» { most = «10|20» } }
 func clone(p peer) *peer { return &p }
 func serve(p *peer, c *conn, v *view) { println(clone(*p), c«|, tries.Of(p), resets.Of(c), v.Allowed(), v.Helper()») }
 func render(text string, data any) { reflect.ValueOf(data).MethodByName(text).Call(nil) }
-func answer() { login(os.Args[1]); extended(most); clamp(); serve(&peer{}, &conn{}, &view{}); render(page, shown) }
+func answer() { login(os.Args[1]); grant(os.Args[1]); extended(most); clamp(); serve(&peer{}, &conn{}, &view{}); render(page, shown) }
 func main() { for { answer() } }
 "#;
 
@@ -153,9 +205,12 @@ fn copies_templates_and_local_constants_keep_their_meaning() {
     let accepted = ["--type=main.view=compatible:unused", "--type=main.peer=compatible:unused"];
     assert_eq!(
         listed(&pair.try_diff(&accepted), "refusals", &["code", "symbol"]),
-        ["type-layout-changed main.login"]
+        ["type-layout-changed main.grant", "type-layout-changed main.login"]
     );
-    assert_eq!(pair.try_diff(&[&accepted[..], &["--data=main.login=keep"]].concat()).exit, Some(0));
+    assert_eq!(
+        pair.try_diff(&[&accepted[..], &["--data=main.login=keep", "--data=main.grant=keep"]].concat()).exit,
+        Some(0)
+    );
 }
 
 const LINKED: &str = r#"mkdir a; cd a; printf 'module example.org/own\ngo 1.19\n' > go.mod; echo 1 > release
@@ -206,4 +261,63 @@ fn a_second_fix_is_compared_with_its_base_patch() {
         awaited.iter().any(|frame| frame["name"] == "main.handle" && frame["is_old"] == true),
         "{awaited:?}"
     );
+}
+
+/// `nested` lowers only what it has raised.
+const COUNTS: &str = r#"package main
+import ("sync"; "sync/atomic")
+type conn struct{ refs, held int; busy atomic.Int32; group sync.WaitGroup }
+«|var active, depth int; var total int64»
+var peers = map[int]int{}
+func (c *conn) hold() { c.held++ }
+func (c *conn) drop() { if c.held--; c.held == 0 { println() } }
+func open(c *conn) { println(); «|if active > 9 { return }; active++; c.refs++; c.busy.Add(1); atomic.AddInt64(&total, 1); peers[1]++; c.hold(); c.group.Add(1)» }
+func variable() { println(); «|active--» }
+func field(c *conn) { println(); «|c.refs--» }
+func atomicField(c *conn) { println(); «|c.busy.Add(-1)» }
+func atomicVariable() { println(); «|atomic.AddInt64(&total, -1)» }
+func entry() { println(); «|peers[1]--» }
+func helper(c *conn) { println(); «|c.drop()» }
+func group(c *conn) { println(); «|c.group.Done()» }
+func nested(c *conn) { «|depth++; c.refs++; defer func() { depth--; c.refs-- }();» println() }
+var c = &conn{}
+func main() { for { c.hold(); c.drop(); c.group.Add(len(peers)); open(c); variable(); field(c); atomicField(c); atomicVariable(); entry(); helper(c); group(c); nested(c) } }
+"#;
+
+#[test]
+fn new_code_must_not_lower_a_count_that_old_code_has_not_raised() {
+    let expected = ["atomicField", "atomicVariable", "entry", "field", "group", "helper", "variable"];
+    assert_eq!(
+        listed(&changed(INSTALLED, COUNTS, "").1, "refusals", &["symbol"]),
+        expected.map(|name| format!("main.{name}"))
+    );
+}
+
+/// Only the closure of `passed` ends with the call that takes it.
+const CALLBACKS: &str = r#"package main
+type box struct{ n int; f func() int }
+var kept func() int
+var queue = make(chan func() int, 1)
+var setter = keep
+func call(f func() int) { println(); println(f()) }
+func relay(f func() int) { println(); call(f) }
+func keep(f func() int) { kept = f }
+func same(f func() int) func() int { return f }
+func unbox(b *box) { kept = b.f }
+func wrap(f func() int) { unbox(&box{1, f}) }
+func send(f func() int) { queue <- f }
+func passed() { println(«1|2»); relay(func() int { return «1|2» }) }
+func stored() { println(«1|2»); keep(func() int { return «1|2» }) }
+func returned() { println(«1|2»); kept = same(func() int { return «1|2» }) }
+func boxed() { println(«1|2»); wrap(func() int { return «1|2» }) }
+func sent() { println(«1|2»); send(func() int { return «1|2» }) }
+func indirect() { println(«1|2»); setter(func() int { return «1|2» }) }
+func main() { for { passed(); stored(); returned(); boxed(); sent(); indirect() } }
+"#;
+
+#[test]
+fn a_closure_may_change_with_its_maker_if_it_is_only_passed_down() {
+    let expected =
+        ["boxed", "indirect", "returned", "sent", "stored"].map(|name| format!("main.{name}.func1"));
+    assert_eq!(listed(&changed(INSTALLED, CALLBACKS, "").1, "refusals", &["symbol"]), expected);
 }

@@ -33,9 +33,27 @@ func independent() {
 	«|select { case <-never: return; case <-other: ; default: }; if (map[int]bool{size: true})[-1] { return }»
 	limit(size)
 }
+func age() int { return size «|* 1000» }
+func resultUnit() { pause(); println(age() «* 1000|») }
+func find() int { «|if size > 7 { return -1 };» return size }
+func resultCode() { pause(); n := find(); «|if n == -1 { return };» println(n) }
+func judge() bool { return size «>|<=» 3 }
+func admit() { println() }
+func resultInverted() { pause(); if «|!»judge() { admit() } }
+type done struct{ n int }
+var events, codes, jobs = make(chan any, 9), make(chan int, 9), make(chan int, 9)
+func post(event any) { events <- event }
+func finish() { post(size); «|post(&done{})» }
+func newType() { pause(); select { case e := <-events: switch e.(type) { case int: «|case *done:» default: panic(e) }; default: } }
+func signal() { codes <- 11; «|codes <- 33» }
+func newCode() { pause(); select { case c := <-codes: if c != 11 «|&& c != 33» { panic(c) }; default: } }
+func submit() { «if size > 555 { return };|» jobs <- size }
+func worker() { pause(); select { case n := <-jobs: «|if n > 555 { return };» println(n); default: } }
 func main() {
 	all := map[string]func(){"checkUp": checkUp, "lockDown": lockDown, "lockPair": lockPair, "changedPair": changedPair,
-		"outsidePair": outsidePair, "wipes": wipes, "escapes": escapes, "unit": unit, "independent": independent}
+		"outsidePair": outsidePair, "wipes": wipes, "escapes": escapes, "unit": unit, "independent": independent,
+		"resultUnit": resultUnit, "resultCode": resultCode, "resultInverted": resultInverted, "finish": finish,
+		"newType": newType, "signal": signal, "newCode": newCode, "submit": submit, "worker": worker}
 	for lines.Scan() { all[lines.Text()](); os.Stdout.WriteString("ended\n") }
 }
 "#;
@@ -54,6 +72,12 @@ fn waits(version: &str) {
         ("wipes", [version != DEBIAN; 2]),
         ("escapes", [true, true]),
         ("unit", [true, true]),
+        ("resultUnit", [true, true]),
+        ("resultCode", [true, true]),
+        ("resultInverted", [true, true]),
+        ("newType", [true, false]),
+        ("newCode", [true, false]),
+        ("worker", [true, false]),
         ("independent", [false, false]),
     ] {
         for (verb, waits) in ["apply", "revert"].into_iter().zip(waits) {

@@ -68,11 +68,15 @@ pub(crate) struct Operation {
     pub(crate) pointer: Option<(Place, u64)>,
     /// Its immediate operand, or 0.
     pub(crate) number: u64,
+    /// Whether it subtracts, if it adds or subtracts.
+    pub(crate) lowers: Option<bool>,
     /// The offset in the frame whose address it takes.
     pub(crate) address: Option<u64>,
     /// How far it moves a block within the frame.
     shift: Option<u64>,
     pub(crate) jump: Option<usize>,
+    /// For a jump that tests for equality, whether that makes it jump.
+    pub(crate) jumps_if_equal: Option<bool>,
     pub(crate) falls_through: bool,
 }
 
@@ -237,9 +241,25 @@ fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) ->
         pointer,
         number,
         address: (action == Action::FrameAddress).then(|| instruction.memory_displacement64()),
+        lowers: lowers(instruction, number),
         shift: None,
         jump: branch(instruction).filter(|_| action != Action::Call).map(|to| to as usize),
+        jumps_if_equal: matches!(mnemonic, Mnemonic::Je | Mnemonic::Jne).then_some(mnemonic == Mnemonic::Je),
         falls_through: action == Action::Call
             || matches!(flow, FlowControl::Next | FlowControl::ConditionalBranch),
     }
+}
+
+fn lowers(instruction: &Instruction, number: u64) -> Option<bool> {
+    match instruction.mnemonic() {
+        Mnemonic::Inc | Mnemonic::Add | Mnemonic::Xadd => Some(is_negative(number)),
+        Mnemonic::Dec | Mnemonic::Sub | Mnemonic::Neg => Some(!is_negative(number)),
+        Mnemonic::Lea => Some(is_negative(instruction.memory_displacement64())),
+        _ => None,
+    }
+}
+
+/// Whether an immediate operand of 32 or 64 bits is below zero.
+pub(crate) fn is_negative(number: u64) -> bool {
+    (number as u32).cast_signed() < 0
 }

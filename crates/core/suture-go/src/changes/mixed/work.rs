@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analysis::reach;
 use crate::arch::Action;
 use crate::changes::edits::{Edit, Edits};
 use crate::link_map::Id;
@@ -85,18 +84,11 @@ fn ends_with_any(name: &str, ends: &[&str]) -> bool {
     ends.iter().any(|end| name.ends_with(end))
 }
 
-/// Its closures count as part of a function, and so do the helpers that only its build has.
 fn count<'d>(edits: &Edits<'_, 'd>, side: usize, function: Id) -> BTreeMap<Work<'d>, usize> {
-    let (analysis, other) = (&edits.sides[side], edits.sides[1 - side].program);
-    let is_part = |id: &Id| {
-        let name = analysis.name(*id);
-        analysis.is_function(*id)
-            && other.namesake(analysis.program.symbol(*id)).is_none()
-            && (!names::is_standard(name) || names::package(name) == names::package(analysis.name(function)))
-    };
+    let (analysis, parts) = (&edits.sides[side], edits.parts(side, function));
     let mut counts = BTreeMap::new();
     let mut add = |work| *counts.entry(work).or_default() += 1;
-    for part in reach([function], 3, |id| analysis.targets(id).filter(is_part)) {
+    for part in parts.iter().copied() {
         let body = analysis.body(part);
         for (at, step) in body.steps.iter().enumerate() {
             match (step.action, body.targets[at]) {
@@ -112,7 +104,7 @@ fn count<'d>(edits: &Edits<'_, 'd>, side: usize, function: Id) -> BTreeMap<Work<
                 }
                 (Action::Call, None) => add(Work::IndirectCall),
                 (Action::Update, None) => add(Work::Update(step.pointer.map_or(0, |(_, offset)| offset))),
-                (_, Some((id, name))) if analysis.is_function(id) && !is_part(&id) => {
+                (_, Some((id, name))) if analysis.is_function(id) && !parts.contains(&id) => {
                     add(Work::Call(name));
                     if LOCKS.iter().any(|[taking, _]| ends_with_any(name, taking)) {
                         add(Work::Lock);

@@ -29,9 +29,11 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
         Ok(remaining) => remaining.into_iter().map(known).collect(),
         Err(_) => vec![UNKNOWN],
     };
-    found.extend(image.record.already_run.iter().filter(|_| image.head.switch).map(|code| OldCode {
-        function: Some(code.function.clone()),
-        already_run: Some(code.why.clone()),
+    let already_run =
+        image.record.already_run.iter().cloned().chain(target.results_of_former_patches(&image.record));
+    found.extend(already_run.filter(|_| image.head.switch).map(|code| OldCode {
+        function: Some(code.function),
+        already_run: Some(code.why),
         ..UNKNOWN
     }));
     found
