@@ -3,6 +3,7 @@
 mod blame;
 mod candidate;
 mod hooks;
+mod layout;
 mod merge;
 mod source;
 mod testing;
@@ -73,7 +74,14 @@ impl<'a> GoFixes<'a> {
             let drafts = all.iter().filter_map(|one| one.draft(&trees.running(&one.module).ok()?));
             drafts.filter(|take| !take.files.is_empty()).min_by_key(|take| take.files.len())
         };
-        let (drafts, (search, candidates)) = (options.iter().map(draft).collect(), Search::among(&options));
+        let (drafts, (mut search, candidates)) =
+            (options.iter().map(draft).collect(), Search::among(&options));
+        for (number, candidate) in candidates.iter().enumerate() {
+            tracing::debug!(number, %candidate);
+            if let Some(why) = layout::obstacle(candidate, &mut trees, order.running.unwrap_or_default()) {
+                search.reject(number, why);
+            }
+        }
         Self {
             trees,
             merger: Merger::default(),
@@ -131,8 +139,10 @@ impl Ports for GoFixes<'_> {
         let rate = |number: usize, place: &Place| {
             all[number].files.iter().map(|file| blame::rate(place, file)).max().unwrap_or(Match::None)
         };
-        let containing = |number| (0..all.len()).filter(|other| all[*other].contains(&all[number])).collect();
-        self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &containing));
+        let repeating = |(number, symbol): (usize, &str)| {
+            (0..all.len()).filter(|other| blame::repeats(&all[*other], &all[number], symbol)).collect()
+        };
+        self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &repeating));
     }
 
     fn tests(&self, change: usize) -> Vec<Test> {

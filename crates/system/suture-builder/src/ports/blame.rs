@@ -114,12 +114,12 @@ impl Complaint {
 }
 
 /// Failures with different suspects. A complaint that shares a suspect with a more exact one may only follow from that.
-/// `containing` gives the candidates that make all changes of one.
+/// `repeating` gives the candidates that change a symbol as a suspect does.
 pub(crate) fn failures(
     untried: &BTreeSet<usize>,
     complaints: &[Complaint],
     rate: &dyn Fn(usize, &Place) -> Match,
-    containing: &dyn Fn(usize) -> BTreeSet<usize>,
+    repeating: &impl Fn((usize, &str)) -> BTreeSet<usize>,
 ) -> Vec<Failure> {
     let mut attributed = Vec::new();
     for complaint in complaints {
@@ -132,8 +132,9 @@ pub(crate) fn failures(
     let (mut blamed, mut failures) = (BTreeSet::new(), Vec::new());
     for (_, suspects, Complaint { place, why, .. }) in attributed {
         // A larger change may compile, but it can't take back a refused edit.
-        let larger = |suspect| {
-            (suspect, if matches!(place, Place::Symbol(_)) { containing(suspect) } else { BTreeSet::new() })
+        let larger = |suspect| match place {
+            Place::Symbol(symbol) => (suspect, repeating((suspect, symbol))),
+            _ => (suspect, BTreeSet::new()),
         };
         if blamed.is_disjoint(&suspects) {
             blamed.extend(suspects.iter().copied());

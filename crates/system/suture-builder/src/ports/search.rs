@@ -13,13 +13,21 @@ pub(crate) struct Failure {
     pub(crate) why: String,
 }
 
+impl Failure {
+    /// Whether a suspect must wait, because the trial has half of them already.
+    fn excludes(&self, candidate: usize, trial: &Set) -> bool {
+        let taken = self.suspects.keys().filter(|suspect| trial.contains(suspect)).count();
+        self.suspects.contains_key(&candidate) && taken >= (self.suspects.len() / 2).max(1)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Search {
     /// For each fix, its candidates from the best to the worst.
     options: Vec<Vec<usize>>,
     accepted: Set,
     refused: BTreeMap<usize, String>,
-    /// A trial has at most one new suspect of each.
+    /// A trial has at most half of the suspects of each.
     unexplained: Vec<Failure>,
 }
 
@@ -38,29 +46,35 @@ impl Search {
 
     /// The accepted candidates and at least one more. `merges` says why some can't be applied together.
     pub(crate) fn next(&mut self, merges: &mut dyn FnMut(&Set) -> Result<(), String>) -> Option<Set> {
+        self.explain();
+        let (mut trial, mut conflicts) = (self.accepted.clone(), BTreeMap::new());
+        // A fix whose candidate conflicts gets its next one, in the same build.
         loop {
-            self.explain();
-            let (mut trial, mut conflict) = (self.accepted.clone(), None);
-            for candidate in self.pending() {
-                let has_rival = |failure: &Failure| {
-                    failure.suspects.contains_key(&candidate)
-                        && failure.suspects.keys().any(|other| trial.contains(other))
-                };
-                if self.unexplained.iter().any(has_rival) {
+            let (size, mut found) = (trial.len(), BTreeMap::new());
+            for candidate in self.pending(&trial, &conflicts) {
+                if self.unexplained.iter().any(|failure| failure.excludes(candidate, &trial)) {
                     continue;
                 }
                 trial.insert(candidate);
                 if let Err(why) = merges(&trial) {
                     trial.remove(&candidate);
-                    conflict.get_or_insert((candidate, why));
+                    found.insert(candidate, why);
                 }
             }
-            if trial != self.accepted {
-                return Some(trial);
+            if trial.len() > size {
+                // The added candidates may resolve them.
+                conflicts.clear();
+            } else if found.is_empty() {
+                break;
+            } else {
+                conflicts.extend(found);
             }
-            // A conflict is final only now, because any other candidate might have resolved it.
-            self.refused.extend([conflict?]);
         }
+        if trial == self.accepted {
+            self.refused.extend(conflicts);
+            return None;
+        }
+        Some(trial)
     }
 
     /// A trial without failures is accepted.
@@ -93,18 +107,22 @@ impl Search {
         })
     }
 
-    fn pending(&self) -> Set {
-        let open = self.options.iter().filter(|all| all.iter().all(|option| !self.accepted.contains(option)));
-        open.filter_map(|all| all.iter().copied().find(|option| !self.refused.contains_key(option))).collect()
+    /// The best remaining candidate of each fix that a trial lacks.
+    fn pending(&self, trial: &Set, conflicts: &BTreeMap<usize, String>) -> Set {
+        let is_left = |option: &usize| !self.refused.contains_key(option) && !conflicts.contains_key(option);
+        let open = self.options.iter().filter(|all| all.iter().all(|option| !trial.contains(option)));
+        open.filter_map(|all| all.iter().copied().find(is_left)).collect()
     }
 
-    /// Refuses the last suspect of each failure.
+    /// Refuses the remaining suspects of a failure if all of them must fail, whichever is the cause.
     fn explain(&mut self) {
         for Failure { suspects, why } in &mut self.unexplained {
             suspects.retain(|suspect, _| !self.accepted.contains(suspect));
-            if let Some((cause, others)) = suspects.first_key_value().filter(|_| suspects.len() == 1) {
-                for candidate in others.iter().chain([cause]) {
-                    self.refused.entry(*candidate).or_insert_with(|| why.clone());
+            let with_each = suspects.iter().map(|(cause, others)| others | &[*cause].into());
+            let doomed = with_each.reduce(|all, next| &all & &next).unwrap_or_default();
+            if suspects.keys().all(|suspect| doomed.contains(suspect)) {
+                for candidate in doomed {
+                    self.refused.entry(candidate).or_insert_with(|| why.clone());
                 }
             }
         }
@@ -148,6 +166,29 @@ mod tests {
                 assert_eq!([exact.result(fix).ok(), blind.result(fix).ok()], [best; 2], "{bad:?}");
             }
         }
+    }
+
+    #[test]
+    fn an_unknown_cause_is_found_by_halves() {
+        for bad in 0..32 {
+            let mut search = Search::new((0..32).map(|fix| vec![fix]).collect());
+            assert!(run(&mut search, &[bad].into(), |all, _| all.clone()) <= 7, "{bad}");
+        }
+    }
+
+    #[test]
+    fn suspects_with_the_same_refused_edit_need_no_further_build() {
+        let (mut search, both) = (Search::new(vec![vec![0], vec![1]]), Set::from([0, 1]));
+        let suspects = [(0, both.clone()), (1, both.clone())].into();
+        search.report(&both, vec![Failure { suspects, why: "bad".to_owned() }]);
+        assert_eq!(search.next(&mut |_| Ok(())), None);
+    }
+
+    #[test]
+    fn conflicts_cost_no_build() {
+        let mut search = Search::new(vec![vec![0, 3], vec![1, 4], vec![2]]);
+        let merges = &mut |trial: &Set| if trial.first() < Some(&2) { Err(String::new()) } else { Ok(()) };
+        assert_eq!(search.next(merges), Some([2, 3, 4].into()));
     }
 
     #[test]

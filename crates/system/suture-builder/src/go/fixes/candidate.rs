@@ -3,11 +3,13 @@
 mod toolchain;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use semver::Version;
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, Take};
+use suture_text::page::listed;
 
 use super::trees::{Module, ModulePath, Trees, Versions};
 use super::{source, testing};
@@ -68,7 +70,8 @@ pub(super) struct FileChange {
     pub(super) running: Content,
     pub(super) old: Content,
     pub(super) new: Content,
-    pub(super) declarations: BTreeSet<String>,
+    /// The changed declarations, each with a digest of its edit.
+    pub(super) declarations: BTreeMap<String, u64>,
 }
 
 impl Candidate {
@@ -193,7 +196,7 @@ impl Candidate {
         // An advisory may name a later release than the one that made the fix.
         let has_fix = |file: &FileChange| {
             fix.functions.is_empty()
-                || !fix.functions.is_disjoint(&file.declarations)
+                || fix.functions.iter().any(|name| file.declarations.contains_key(name))
                 || file.path.starts_with("vendor")
         };
         Ok(Some(found).filter(|found| found.files.iter().any(has_fix)))
@@ -245,15 +248,21 @@ impl Candidate {
     /// Whether it makes all changes of the other.
     pub(super) fn contains(&self, other: &Self) -> bool {
         let is_later = [self.method, other.method] == [Method::Upgrade; 2];
-        self.options == other.options
-            && other.files.iter().all(|theirs| {
-                self.files.iter().filter(|ours| ours.path == theirs.path && ours.owner == theirs.owner).any(
-                    |ours| {
-                        is_later && self.packages[&ours.owner] >= other.packages[&ours.owner]
-                            || ours.old == theirs.old && ours.new == theirs.new
-                    },
-                )
-            })
+        other.files.iter().all(|theirs| {
+            self.files.iter().filter(|ours| ours.path == theirs.path && ours.owner == theirs.owner).any(
+                |ours| {
+                    is_later && self.packages[&ours.owner] >= other.packages[&ours.owner]
+                        || ours.old == theirs.old && ours.new == theirs.new
+                },
+            )
+        })
+    }
+}
+
+impl fmt::Display for Candidate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let files: Vec<_> = self.files.iter().map(|file| file.path.display().to_string()).collect();
+        write!(f, "{:?} of {} {}: {}", self.method, self.module, self.version, listed(&files, 4))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads imports, declarations and names from Go source. Each function errs towards finding too much.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 
 use memchr::memmem;
@@ -37,24 +38,30 @@ pub(super) fn imports(text: &[u8]) -> Vec<String> {
     quoted.filter(|path| crate::go::modules::is_path(path)).map(str::to_owned).collect()
 }
 
-/// The names that the differing declarations of two files declare. A variable also stands for `init`.
-pub(super) fn changed_declarations(old: &str, new: &str) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
+/// The names that the differing declarations of two files declare, each with a digest of its edit.
+/// A variable also stands for `init`.
+pub(super) fn changed_declarations(old: &str, new: &str) -> BTreeMap<String, u64> {
+    let mut edits = BTreeMap::<_, DefaultHasher>::new();
     for lines in declarations(old).symmetric_difference(&declarations(new)) {
+        let mut digest = DefaultHasher::new();
+        lines.hash(&mut digest);
         let (keyword, rest) = lines[0].split_once(' ').unwrap_or_default();
         let heads = match rest.strip_prefix('(') {
             Some(method) if keyword == "func" => vec![method.split_once(')').unwrap_or_default().1],
             Some(_) => lines[1..].iter().copied().filter(|line| !line.starts_with("\t\t")).collect(),
             None => vec![rest],
         };
-        names.extend(heads.into_iter().filter_map(|head| words(head).next()).map(str::to_owned));
-        names.extend((keyword == "var").then(|| "init".to_owned()));
+        let names = heads.into_iter().filter_map(|head| words(head).next());
+        for name in names.chain((keyword == "var").then_some("init")) {
+            // A group may declare thousands of names.
+            digest.finish().hash(edits.entry(name.to_owned()).or_default());
+        }
     }
-    names
+    edits.into_iter().map(|(name, edit)| (name, edit.finish())).collect()
 }
 
 /// The lines of each top-level declaration, without comments.
-fn declarations(text: &str) -> BTreeSet<Vec<&str>> {
+pub(super) fn declarations(text: &str) -> BTreeSet<Vec<&str>> {
     let mut all = Vec::<Vec<_>>::new();
     let code = text.lines().filter(|line| !line.is_empty() && !line.trim_start().starts_with("//"));
     for line in code.flat_map(|line| line.splitn(if line.starts_with('\t') { 1 } else { usize::MAX }, "; ")) {
@@ -97,7 +104,7 @@ mod tests {
                 "package p; func A() {{}}\n// {value}\nfunc (t *T) B() {{\n\t{value}\n}}\nvar (\n\tc = {value}\n)\n"
             )
         };
-        assert_eq!(Vec::from_iter(changed_declarations(&text(1), &text(2))), ["B", "c", "init"]);
+        assert_eq!(Vec::from_iter(changed_declarations(&text(1), &text(2)).into_keys()), ["B", "c", "init"]);
     }
 
     #[test]

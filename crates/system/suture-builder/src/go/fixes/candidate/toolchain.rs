@@ -60,5 +60,5 @@ fn wanted(tree: &Path) -> Option<Version> {
 /// Whether a file changes only declarations such as `const Version`. A changed variable also counts as `init`.
 fn only_names_release(file: &FileChange) -> bool {
     let is_version = |name: &String| name.to_ascii_lowercase().ends_with("version");
-    is_go(&file.path) && file.declarations.iter().all(|name| name == "init" || is_version(name))
+    is_go(&file.path) && file.declarations.keys().all(|name| name == "init" || is_version(name))
 }
