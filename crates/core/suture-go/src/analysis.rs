@@ -37,6 +37,8 @@ pub(crate) struct Analysis<'p, 'd> {
     runs: RefCell<HashMap<Id, startup::Runs>>,
     goroutines: RefCell<HashMap<Id, bool>>,
     dispatch: dispatch::Dispatch<'d>,
+    /// The functions whose values a search has not followed to their end.
+    pub(crate) unfinished: RefCell<BTreeSet<&'d str>>,
 }
 
 impl<'p, 'd> Analysis<'p, 'd> {
@@ -55,6 +57,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
             runs: RefCell::default(),
             goroutines: RefCell::default(),
             dispatch: dispatch::Dispatch::default(),
+            unfinished: RefCell::default(),
         }
     }
 

@@ -117,6 +117,7 @@ impl<'p, 'd> Changes<'p, 'd> {
         ];
         add_unrelated(&mut refusals, later.concat());
         let already_run = old_state::find(&edits, &functions, &variables.overwritten);
+        let unfinished = old_state::unfinished(&edits, &already_run);
         drop(edits);
         let waits = [(old, "on"), (new, "off")].into_iter().zip(&awaited).flat_map(|((program, switch), all)| {
             all.iter().map(move |(id, Wait { why, .. })| {
@@ -127,7 +128,9 @@ impl<'p, 'd> Changes<'p, 'd> {
                 )
             })
         });
-        let notes = [types.notes, variables.notes, start.notes, old_code.notes, waits.collect()].concat();
+        let notes =
+            [types.notes, variables.notes, start.notes, old_code.notes, waits.chain(unfinished).collect()]
+                .concat();
         let mut changes = Self {
             pairs,
             replaced,

@@ -12,6 +12,8 @@ use crate::names;
 
 /// How many calls and returns a verdict is followed through, or a value that may not be the changed one.
 const DISTANCE_MAX: usize = 5;
+/// How many of those may be nested calls.
+const DESCENT_MAX: usize = 2;
 /// Methods of the standard library that keep their arguments in their receiver.
 const KEEPING: [&str; 10] = [
     "Store",
@@ -73,6 +75,8 @@ pub(crate) struct Search<'a, 'd> {
     analysis: &'a Analysis<'a, 'd>,
     open: VecDeque<(Context, Lead)>,
     found: Vec<Keeper>,
+    /// The function that has made the value.
+    start: Id,
 }
 
 impl<'a, 'd> Search<'a, 'd> {
@@ -82,7 +86,7 @@ impl<'a, 'd> Search<'a, 'd> {
         function: Id,
         outputs: &[(&Output<'_>, Change)],
     ) -> Vec<Keeper> {
-        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new() };
+        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new(), start: function };
         for (output, change) in outputs {
             let context =
                 Context::start(function, *change).doubtful_if(is_transformed(analysis, function, output));
@@ -100,7 +104,7 @@ impl<'a, 'd> Search<'a, 'd> {
         analysis: &'a Analysis<'a, 'd>,
         (function, at): (Id, usize),
     ) -> Vec<Keeper> {
-        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new() };
+        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new(), start: function };
         let (body, context) = (analysis.body(function), Context::start(function, Change::Computed));
         for place in body.steps[at].writes.iter().filter(|_| body.steps[at].action != Action::Call) {
             search.add(&context, Lead::Value((Some(at), *place)));
@@ -111,10 +115,6 @@ impl<'a, 'd> Search<'a, 'd> {
     fn finish(mut self) -> Vec<Keeper> {
         let mut seen = HashSet::new();
         while let Some((context, lead)) = self.open.pop_front() {
-            // No hook repairs such a place, so the others can't change the verdict.
-            if !context.is_certain && self.found.iter().any(|keeper| !matches!(keeper, Keeper::Variable(_))) {
-                continue;
-            }
             if seen.insert((
                 context.function,
                 context.change,
@@ -263,6 +263,8 @@ impl<'a, 'd> Search<'a, 'd> {
             let near = reach(started, 2, |id| analysis.targets(id).filter(is_followed));
             if near.into_iter().any(|id| !analysis.serving(id).is_empty()) {
                 self.keep(context, at, Keeper::Function(context.function));
+            } else if context.change == Change::Computed {
+                self.give_up();
             }
         } else if names::sends(name) {
             self.sent(context, at, place);
@@ -278,7 +280,16 @@ impl<'a, 'd> Search<'a, 'd> {
             let is_cache = body.calls().any(|call| body.callee(call).contains(").Load"));
             self.add(&context.cached_if(is_cache), Lead::Behind(at, PASSED[0]));
         } else if let Some(destination) = reflected_destination(name, place) {
-            self.add(context, Lead::Behind(at, destination));
+            // A changed decoder would otherwise affect all that the program has ever parsed.
+            if context.is_certain
+                || names::package(analysis.name(context.function))
+                    != names::package(analysis.name(self.start))
+                    && !names::is_standard(analysis.name(self.start))
+            {
+                self.add(context, Lead::Behind(at, destination));
+            } else {
+                self.give_up();
+            }
         } else if names::is_standard(name)
             && names::package(name) != names::package(analysis.name(context.function))
         {
@@ -299,8 +310,24 @@ impl<'a, 'd> Search<'a, 'd> {
         context.change == Change::Computed && (context.is_certain || is_first)
     }
 
+    /// Beyond the limit, a value is followed only in the package that has made it, unless that is the standard library's.
+    fn goes_on_in(&self, function: Id) -> bool {
+        let [start, here] = [self.start, function].map(|id| self.analysis.name(id));
+        let is_home = !names::is_standard(start) && names::package(start) == names::package(here);
+        if !is_home {
+            self.give_up();
+        }
+        is_home
+    }
+
+    fn give_up(&self) {
+        self.analysis.unfinished.borrow_mut().insert(self.analysis.name(self.start));
+    }
+
     fn enter(&mut self, context: &Context, at: usize, callee: Id, place: Place) {
-        if context.can_descend() {
+        if !context.is_unlimited() && context.calls.len() >= DESCENT_MAX {
+            self.give_up();
+        } else if context.is_unlimited() || context.distance < DISTANCE_MAX || self.goes_on_in(callee) {
             let calls = [&context.calls[..], &[(context.function, at)]].concat();
             let inner = Context { function: callee, calls, distance: context.distance + 1, ..*context };
             self.add(&inner, Lead::Value((None, self.analysis.body(callee).inside(place))));
@@ -338,7 +365,8 @@ impl<'a, 'd> Search<'a, 'd> {
         let signature = analysis.program.facts.signature(analysis.program.symbol(context.function).address);
         let is_provider = is_computed && signature.iter().all(|parameter| parameter.is_result);
         outer.distance += usize::from(!is_provider || outer.distance == 0);
-        if outer.distance > DISTANCE_MAX && !context.is_unlimited() {
+        let is_far = outer.distance > DISTANCE_MAX && !context.is_unlimited();
+        if is_far && !self.goes_on_in(context.function) {
             return Vec::new();
         }
         let mut sites = analysis.sites(context.function);
@@ -394,10 +422,6 @@ impl Context {
 
     fn is_unlimited(&self) -> bool {
         self.is_certain && self.change == Change::Computed
-    }
-
-    fn can_descend(&self) -> bool {
-        self.is_unlimited() || self.distance < DISTANCE_MAX && self.calls.len() < 2
     }
 
     /// A cache answers in place of the function, so any change of that counts.

@@ -18,6 +18,7 @@ use super::escapes::Uses;
 use crate::analysis::{Analysis, Body, Input, Output, Sink, reach};
 use crate::arch::Action;
 use crate::link_map::Id;
+use crate::names;
 use work::{Difference, Work};
 
 /// Within how many calls the common caller of two functions that belong together is looked for first.
@@ -121,7 +122,11 @@ impl Mixed {
         for (side, analysis) in edits.sides.iter().enumerate() {
             let within = |depth| pair.map(|edit| callers(analysis, [edit.ids[side]], depth));
             let mut above = within(PAIR_DEPTH);
-            if !is_lock && above[0].is_disjoint(&above[1]) {
+            // Far callers in the standard library include `Read`, where each idle connection would block the switch.
+            if !is_lock
+                && ![first, second].into_iter().any(names::is_standard)
+                && above[0].is_disjoint(&above[1])
+            {
                 above = within(usize::MAX);
             }
             for function in above[0].intersection(&above[1]) {

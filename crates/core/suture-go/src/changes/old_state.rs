@@ -1,11 +1,14 @@
 //! Finds the changed functions that a process has already run, and whose results are still in use.
 
+use std::collections::BTreeSet;
+
 use suture_delta::go::OldCode;
 use suture_delta::report::AlreadyRun;
 
 use super::edits::{Edit, Edits};
 use super::repairs;
 use crate::analysis::{Analysis, Change, Input, Keeper, Output, Root, Search, Sink, reach};
+use crate::arch::PASSED;
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -33,6 +36,18 @@ pub(super) fn find(
     }
     let others = found.into_iter().map(|(id, why)| AlreadyRun { function: old.name(id).to_owned(), why });
     of_edits(edits, &counted).into_iter().chain(others).collect()
+}
+
+/// Tells the reviewer for which other functions [`find`] has reached a limit of its search.
+pub(super) fn unfinished(edits: &Edits<'_, '_>, found: &[AlreadyRun]) -> Option<String> {
+    let mut all = edits.sides[0].unfinished.take();
+    all.retain(|name| found.iter().all(|run| run.function != *name));
+    (!all.is_empty()).then(|| {
+        format!(
+            "check that no cache or setting keeps old results of these functions, which spread too far to follow: {}",
+            Vec::from_iter(all).join(", ")
+        )
+    })
 }
 
 /// The process shows the closures in `counted`.
@@ -86,8 +101,9 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
     let mut found = Search::keepers(old, before, &outputs);
     if !found.is_empty() {
         let (live, len) = (old.outside_tests(before), outputs.len());
-        outputs.retain(|(output, _)| live.contains(&output.at));
+        outputs.retain(|(output, _)| live.contains(&output.at) && !is_outlined(edits, edit, output));
         if outputs.len() < len {
+            old.unfinished.borrow_mut().remove(old.name(before));
             found = Search::keepers(old, before, &outputs);
         }
     }
@@ -151,6 +167,31 @@ fn outdated<'e, 'd>(
         _ => Some(Change::Computed),
     };
     before.iter().filter_map(|output| Some((output, change(output)?))).collect()
+}
+
+/// Whether the new function makes the same store in a helper that the old one had inlined.
+fn is_outlined(edits: &Edits<'_, '_>, edit: &Edit<'_>, store: &Output<'_>) -> bool {
+    let [old, new] = &edits.sides;
+    let is_same = |helper: Id, other: &Output<'_>| {
+        let (mut inputs, name) = (BTreeSet::new(), new.name(helper));
+        for input in &other.inputs {
+            if let Input::Parameter(index) = input {
+                let arguments =
+                    edit.outputs[1].iter().filter(|own| own.sink == Sink::Argument(name, PASSED[*index]));
+                inputs.extend(arguments.flat_map(|argument| &argument.inputs));
+            } else {
+                inputs.insert(input);
+            }
+        }
+        inputs.into_iter().eq(&store.inputs)
+    };
+    let mut helpers = new
+        .targets(edit.ids[1])
+        .filter(|id| new.is_function(*id) && old.program.inlines(edit.ids[0], new.name(*id)));
+    matches!(store.sink, Sink::Field(_))
+        && helpers.any(|helper| {
+            new.outputs(helper).iter().any(|other| other.sink == store.sink && is_same(helper, other))
+        })
 }
 
 fn is_counter(output: &Output<'_>) -> bool {

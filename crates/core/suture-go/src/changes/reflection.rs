@@ -1,5 +1,7 @@
 //! Tells which methods and types reflection can reach. It goes on using the descriptors of the old build.
 
+use std::collections::HashSet;
+
 use super::pairs::Pairs;
 use crate::analysis::{Analysis, reach};
 use crate::arch::Action;
@@ -64,15 +66,28 @@ pub(super) fn is_searched(program: &Program<'_, '_>, kind: Id) -> bool {
     let near = reach(searchers.iter().copied(), DEPTH_MAX, |id| {
         analysis.users(id).filter(|user| analysis.is_function(*user))
     });
-    let mut users = analysis.users(kind).filter(|user| analysis.is_function(*user));
-    users.any(|user| {
+    let (mut open, mut seen) = (Vec::new(), HashSet::new());
+    for (user, at) in analysis.sites(kind) {
+        open.extend(analysis.body(user).steps[at].writes.iter().map(|place| (user, Some(at), *place)));
+    }
+    while let Some((user, origin, place)) = open.pop() {
+        if searchers.contains(&user) {
+            return true;
+        }
         let body = analysis.body(user);
-        let mut readers = body.steps_with(kind).flat_map(|at| {
-            body.steps[at].writes.iter().flat_map(|place| body.uses(Some(at), *place)).collect::<Vec<_>>()
-        });
-        searchers.contains(&user)
-            || readers.any(|(at, _)| body.target(at).is_some_and(|callee| near.contains(&callee)))
-    })
+        for (at, place) in body.uses(origin, place) {
+            let Some(callee) = body.target(at).filter(|_| body.steps[at].action == Action::Call) else {
+                continue;
+            };
+            if near.contains(&callee) {
+                return true;
+            }
+            if !names::is_standard(analysis.name(callee)) && seen.insert((callee, place)) {
+                open.push((callee, None, analysis.body(callee).inside(place)));
+            }
+        }
+    }
+    false
 }
 
 /// Whether a new method is meant for reflection: no code calls it, or a string or a template has its name.

@@ -71,7 +71,7 @@ func byHalfRepair() { current = &struct{ a, b int }{«11, 12|21, 22»} }
 var current *struct{ a, b int }
 func byReadingHook() { third = «13|23» }
 func passingRepaired() { fourth = «14|24» }
-var lent, filled, listed, written, read, reflected, called, verdict, parsed int
+var lent, filled, listed, written, read, reflected, called int
 var writer, reader = io.ByteWriter(&local{}), io.ByteReader(&local{})
 func byLocal(n int) { l := limits{n + «10|20»}; adopt(&l) }
 func adopt(l *limits) { lent = l.most }
@@ -98,7 +98,23 @@ func (q *queue) add(n int) { q.all = append(q.all, n) }
 func twice(n int) int { return 2 * n }
 func passingQueue(n int) int { return twice(n) + «10|20» }
 func byRule(n int) int { return twice(n) + «10|20» }
+var verdicts = map[int]bool{}
+func byFarVerdict(n int) bool { «|if n == 7 { return false };» return n > 1 }
+func ask1(n int) bool { return byFarVerdict(n) }
+func ask2(n int) bool { return ask1(n) }
+func ask3(n int) bool { return ask2(n) }
+func ask4(n int) bool { return ask3(n) }
+func ask5(n int) bool { return ask4(n) }
+func ask6(n int) bool { return ask5(n) }
+func cached(n int) { if _, ok := verdicts[n]; !ok { verdicts[n] = ask6(n) } }
+func undecided(n int) int { return twice(n) + «10|20» }
+// The indented function can be inlined, until the fix makes it longer.
+ func (l *limits) set(n int) { «|twice(n); twice(n);» l.most = n }
+func passingOutlined(l *limits) { l.set(10) }
+func byOutlined(l *limits) { l.set(«10|20») }
+var shared = &limits{}
 func indirectly(n int) {
+	cached(n); down1(undecided(n)); passingOutlined(shared); byOutlined(shared)
 	outgoing.push(passingQueue(n)); rules.add(byRule(n))
 	dial.usedTestHooks = &limits{}; passingTestHook(dial); byUsedHook(dial)
 	var l limits
@@ -123,6 +139,7 @@ fn flows(version: &str) {
         "main.byChannel makes values that main.sent keeps",
         "main.byFarArgument makes values that main.deep keeps",
         "main.byFarResult makes values that main.far keeps",
+        "main.byFarVerdict makes values that main.verdicts keeps",
         "main.byFieldArgument makes values that main.saved keeps",
         "main.byFieldResult makes values that main.made keeps",
         "main.byFloat makes values that main.rate keeps",
@@ -135,6 +152,7 @@ fn flows(version: &str) {
         "main.byList makes values that main.listed keeps",
         "main.byLocal makes values that main.lent keeps",
         "main.byLocalOfCaller makes values that main.filled keeps",
+        "main.byOutlined makes values that main.shared keeps",
         "main.byReadingHook makes values that main.third keeps",
         "main.byReflectedCall makes values that main.called keeps",
         "main.byReflectedStore makes values that main.reflected keeps",
@@ -149,6 +167,7 @@ fn flows(version: &str) {
     ];
     let (_, built) = changed(version, FLOWS, "");
     assert_eq!(listed(&built, "already_run", &["function", "why"]), expected, "{version}");
+    assert!(built.json["notes"].to_string().contains("too far to follow: main.undecided"), "{built:?}");
 }
 
 #[test]

@@ -49,11 +49,17 @@ func signal() { codes <- 11; «|codes <- 33» }
 func newCode() { pause(); select { case c := <-codes: if c != 11 «|&& c != 33» { panic(c) }; default: } }
 func submit() { «if size > 555 { return };|» jobs <- size }
 func worker() { pause(); select { case n := <-jobs: «|if n > 555 { return };» println(n); default: } }
+func decode() { «if size > 777 { panic(1) };|» println() }
+func use() { «|if size > 777 { panic(1) };» println() }
+func use1() { use() }
+func use2() { use1() }
+func use3() { use2() }
+func farPair() { decode(); pause(); use3() }
 func main() {
 	all := map[string]func(){"checkUp": checkUp, "lockDown": lockDown, "lockPair": lockPair, "changedPair": changedPair,
 		"outsidePair": outsidePair, "wipes": wipes, "escapes": escapes, "unit": unit, "independent": independent,
 		"resultUnit": resultUnit, "resultCode": resultCode, "resultInverted": resultInverted, "finish": finish,
-		"newType": newType, "signal": signal, "newCode": newCode, "submit": submit, "worker": worker}
+		"newType": newType, "signal": signal, "newCode": newCode, "submit": submit, "worker": worker, "farPair": farPair}
 	for lines.Scan() { all[lines.Text()](); os.Stdout.WriteString("ended\n") }
 }
 "#;
@@ -78,6 +84,7 @@ fn waits(version: &str) {
         ("newType", [true, false]),
         ("newCode", [true, false]),
         ("worker", [true, false]),
+        ("farPair", [true, true]),
         ("independent", [false, false]),
     ] {
         for (verb, waits) in ["apply", "revert"].into_iter().zip(waits) {
