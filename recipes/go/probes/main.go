@@ -87,11 +87,20 @@ func passes(word string, c *connection) bool {
 		return !verifies(wildcard)
 	case "host-error":
 		return len(crowded.VerifyHostname("other.example").Error()) < 200
+	case "punycode":
+		return !converts("xn--example-.test")
+	case "key-updates":
+		return !acceptsKeyUpdates(40)
+	case "preface":
+		return dropsSilentClient()
+	case "xml-depth":
+		return !decodes(10_100)
 	case "rapid-reset":
 		return c.handlers(10*streamsMax) <= 2*streamsMax
 	}
 	block, _ := pem.Decode(pem.EncodeToMemory(&pem.Block{Type: "A", Bytes: []byte("b")}))
-	return string(block.Bytes) == "b" && c.handlers(1) == 1 && verifies(ordinary) && !verifies(excluded)
+	return string(block.Bytes) == "b" && c.handlers(1) == 1 && verifies(ordinary) && !verifies(excluded) &&
+		converts("xn--bcher-kva.test") && decodes(100) && acceptsKeyUpdates(2)
 }
 
 func main() {
@@ -104,6 +113,8 @@ func main() {
 		}
 		return
 	}
+	startImpatient()
+	startSessions()
 	for c, listener := connect(), must(net.Listen("tcp", address)); ; {
 		peer := must(listener.Accept())
 		fmt.Fscan(peer, &word)

@@ -76,10 +76,12 @@ pub(super) struct FileChange {
 
 impl Candidate {
     /// The candidates for a fix, the best first, or why there is none. Sets `lacks_source` if a later attempt may find more.
+    /// `newest_go` is the result of [`newest_go`].
     pub(super) fn all(
         trees: &mut Trees<'_>,
         module: &str,
         fix: &FixLocation,
+        newest_go: Option<&str>,
         git: &mut Repositories,
         lacks_source: &mut bool,
     ) -> Result<Vec<Self>, String> {
@@ -105,7 +107,11 @@ impl Candidate {
             return Err(unchanged);
         }
         *lacks_source = is_missing(&picked);
-        let mut all = vec![Ok(picked.unwrap_or_default()), upgrade, Self::backport(trees, module, fix)];
+        let newest = newest_go
+            .filter(|_| module == STANDARD && matches!(upgrade, Ok(Some(_))))
+            .map_or(Ok(None), |newest| Self::upgrade(trees, module, newest, &fix.packages));
+        let mut all =
+            vec![Ok(picked.unwrap_or_default()), newest, upgrade, Self::backport(trees, module, fix)];
         if module != STANDARD && !fix.packages.is_empty() {
             all.push(Self::upgrade(trees, module, &fix.version, &BTreeSet::new()));
         }
@@ -264,6 +270,15 @@ impl fmt::Display for Candidate {
         let files: Vec<_> = self.files.iter().map(|file| file.path.display().to_string()).collect();
         write!(f, "{:?} of {} {}: {}", self.method, self.module, self.version, listed(&files, 4))
     }
+}
+
+/// The last release of the program's line of Go that has one of these fixes. Its packages are preferred: it repairs
+/// the regressions of earlier fixes, and the fixes of later lines build on those repairs.
+pub(super) fn newest_go(toolchain: &str, fixes: &[(String, FixLocation)]) -> Option<String> {
+    let line = number(STANDARD, toolchain).ok()?.minor;
+    let standard = fixes.iter().filter(|(module, _)| module == "stdlib");
+    let versions = standard.flat_map(|(_, fix)| number(STANDARD, &fix.version));
+    versions.filter(|version| version.minor == line).max().map(|version| version.to_string())
 }
 
 /// The versions that a release requires of the linked modules, and of the others.

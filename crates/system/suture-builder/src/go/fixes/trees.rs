@@ -68,14 +68,16 @@ impl<'a> Trees<'a> {
     }
 
     /// The packages that may have a part of a fix: the named ones, and all that they import.
-    /// Without a name, with an unknown one, or with C code that may include any file, they are all packages of the modules in `versions`.
+    /// Without a name, with one that a module lacks, or with C code that may include any file, they are all packages of the modules in `versions`.
     pub(super) fn scope(
         &mut self,
         named: &BTreeSet<String>,
         versions: &Versions,
     ) -> Result<BTreeSet<ModulePath>, BuildError> {
-        let roots: Vec<_> =
+        let mut roots: Vec<_> =
             named.iter().map(|path| self.resolve(path, versions)).collect::<Result<_, _>>()?;
+        // An advisory of the standard library names the packages of all lines of Go, also those that this line lacks.
+        roots.retain(|root| root.is_some() || !versions.contains_key(STANDARD));
         if let Some(roots) = roots.into_iter().collect::<Option<Vec<_>>>().filter(|roots| !roots.is_empty()) {
             if versions.contains_key(STANDARD) {
                 return self.standard_scope(roots, versions);

@@ -1,0 +1,8 @@
+module example.org/probes
+
+go 1.24
+
+require (
+	github.com/ethereum/go-ethereum v1.16.2
+	google.golang.org/grpc v1.71.1
+)
