@@ -149,7 +149,9 @@ impl Isolated {
                 watch.run(&mut fetch, Child::wait_with_output)?;
             }
         }
-        self.mirror.update(watch, &tree, &work, |_| true)?;
+        // The copies of modules are mounted below. That of the standard library has ten thousand files.
+        let is_mounted = |path: &Path| modules.iter().any(|(copy, _)| *copy == tree.join(path));
+        self.mirror.update(watch, &tree, &work, |path| !is_mounted(path))?;
 
         let mut sandbox = Sandbox::of_host();
         let home = env::home_dir().unwrap_or_default();
