@@ -153,9 +153,21 @@ pub(super) fn made_types<'d>(old: &Program<'_, '_>, new: &Program<'_, 'd>) -> Ve
                 || ["reflect.", "runtime.ifaceeq"].iter().any(|start| body.callee(user).starts_with(start))
         })
     };
+    // Unchanged code may compare a new value with its own descriptor. Nearly each decoder makes pointer types.
+    let is_beside_maker = |name: &str, function: Id| {
+        let maker = maker(name).filter(|_| !name.starts_with('*')).and_then(|maker| old.find(maker, false));
+        let mut users = maker.into_iter().flat_map(|id| old.users(id));
+        users.any(|user| names::package(old.symbol(*user).name) == names::package(new.symbol(function).name))
+    };
+    let is_passed_on = |(function, at): (Id, usize)| {
+        let body = analysis.body(function);
+        let mut uses = body.steps[at].writes.iter().flat_map(|place| body.uses(Some(at), *place));
+        uses.any(|(user, _)| !names::is_runtime(body.callee(user)))
+    };
+    let is_seen = |name: &str, site: (Id, usize)| is_compared(site) || is_beside_maker(name, site.0) && is_passed_on(site);
     unnamed
         .into_iter()
-        .filter(|(id, _)| analysis.sites(*id).into_iter().any(is_compared))
+        .filter(|(id, name)| analysis.sites(*id).into_iter().any(|site| is_seen(name, site)))
         .map(|(_, name)| name)
         .collect()
 }

@@ -55,11 +55,14 @@ func use1() { use() }
 func use2() { use1() }
 func use3() { use2() }
 func farPair() { decode(); pause(); use3() }
+type pack struct{ id *[4]int }
+func hold(p *pack, most *[4]int) bool { «|last = p.id;» return p.id == most }
+func escapesInside() { pause(); var id [4]int; hold(&pack{&id}, «nil|&[4]int{9}») }
 func main() {
 	all := map[string]func(){"checkUp": checkUp, "lockDown": lockDown, "lockPair": lockPair, "changedPair": changedPair,
 		"outsidePair": outsidePair, "wipes": wipes, "escapes": escapes, "unit": unit, "independent": independent,
 		"resultUnit": resultUnit, "resultCode": resultCode, "resultInverted": resultInverted, "finish": finish,
-		"newType": newType, "signal": signal, "newCode": newCode, "submit": submit, "worker": worker, "farPair": farPair}
+		"newType": newType, "signal": signal, "newCode": newCode, "submit": submit, "escapesInside": escapesInside, "worker": worker, "farPair": farPair}
 	for lines.Scan() { all[lines.Text()](); os.Stdout.WriteString("ended\n") }
 }
 "#;
@@ -85,6 +88,7 @@ fn waits(version: &str) {
         ("newCode", [true, false]),
         ("worker", [true, false]),
         ("farPair", [true, true]),
+        ("escapesInside", [true, true]),
         ("independent", [false, false]),
     ] {
         for (verb, waits) in ["apply", "revert"].into_iter().zip(waits) {

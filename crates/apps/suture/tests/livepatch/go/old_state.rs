@@ -166,7 +166,9 @@ func answer(a *api) {
 	made := reflect.Zero(reflect.MapOf(reflect.TypeOf(""), reflect.TypeOf(a))).Interface()
 	«println(made)|_, is := made.(map[string]*api); println(is, a.Helper())»
 }
-func main() { answer(&api{}) }
+var kept any
+func keep() { kept = «1|map[int8]*api{}» }
+func main() { answer(&api{}); keep() }
 "#;
 
 fn reflection_and_constants(version: &str) {
@@ -178,7 +180,8 @@ fn reflection_and_constants(version: &str) {
         "*main.api its method Validate is new",
         "main.admin main.admin has another value",
         "main.write main.write has another value",
-        "map[string]*main.api new code tests for this type",
+        "map[int8]*main.api new code uses this type",
+        "map[string]*main.api new code uses this type",
     ];
     assert_eq!(all.iter().map(|line| line.split(',').next().unwrap()).collect::<Vec<_>>(), expected);
 }
