@@ -1,15 +1,19 @@
 //! Follows a value through calls and channels, to a place that outlives a request.
 
+mod owners;
+
 use std::collections::{HashSet, VecDeque};
 
 use super::body::Origin;
-use super::{Analysis, Body, Input, Output, Sink, passing, reach};
+use super::{Analysis, Input, Output, Sink, passing, reach};
 use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
 use crate::names;
 
 /// How many calls and returns a verdict is followed through, or a value that may not be the changed one.
 const DISTANCE_MAX: usize = 5;
+/// How many of those may be nested calls.
+const DESCENT_MAX: usize = 2;
 /// Methods of the standard library that keep their arguments in their receiver.
 const KEEPING: [&str; 10] = [
     "Store",
@@ -71,6 +75,8 @@ pub(crate) struct Search<'a, 'd> {
     analysis: &'a Analysis<'a, 'd>,
     open: VecDeque<(Context, Lead)>,
     found: Vec<Keeper>,
+    /// The function that has made the value.
+    start: Id,
 }
 
 impl<'a, 'd> Search<'a, 'd> {
@@ -80,7 +86,7 @@ impl<'a, 'd> Search<'a, 'd> {
         function: Id,
         outputs: &[(&Output<'_>, Change)],
     ) -> Vec<Keeper> {
-        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new() };
+        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new(), start: function };
         for (output, change) in outputs {
             let context =
                 Context::start(function, *change).doubtful_if(is_transformed(analysis, function, output));
@@ -98,7 +104,7 @@ impl<'a, 'd> Search<'a, 'd> {
         analysis: &'a Analysis<'a, 'd>,
         (function, at): (Id, usize),
     ) -> Vec<Keeper> {
-        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new() };
+        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new(), start: function };
         let (body, context) = (analysis.body(function), Context::start(function, Change::Computed));
         for place in body.steps[at].writes.iter().filter(|_| body.steps[at].action != Action::Call) {
             search.add(&context, Lead::Value((Some(at), *place)));
@@ -224,6 +230,13 @@ impl<'a, 'd> Search<'a, 'd> {
             (Some(variable), _) => {
                 self.keep(&context.cached_if(body.tests(variable)), at, Keeper::Variable(variable));
             }
+            // Input in a queue is a message on its way, as it is in a channel.
+            _ if !context.is_certain
+                && names::is_push(self.analysis.name(context.function))
+                && body.enqueues(at) =>
+            {
+                self.keep_if_early(context, at)
+            }
             (_, Some((base, _))) => self.add(context, Lead::Behind(at, base)),
             _ => {}
         }
@@ -250,6 +263,8 @@ impl<'a, 'd> Search<'a, 'd> {
             let near = reach(started, 2, |id| analysis.targets(id).filter(is_followed));
             if near.into_iter().any(|id| !analysis.serving(id).is_empty()) {
                 self.keep(context, at, Keeper::Function(context.function));
+            } else if context.change == Change::Computed {
+                self.give_up();
             }
         } else if names::sends(name) {
             self.sent(context, at, place);
@@ -264,6 +279,17 @@ impl<'a, 'd> Search<'a, 'd> {
         } else if names::is_standard(name) && KEEPING.contains(&method) && place != PASSED[0] {
             let is_cache = body.calls().any(|call| body.callee(call).contains(").Load"));
             self.add(&context.cached_if(is_cache), Lead::Behind(at, PASSED[0]));
+        } else if let Some(destination) = reflected_destination(name, place) {
+            // A changed decoder would otherwise affect all that the program has ever parsed.
+            if context.is_certain
+                || names::package(analysis.name(context.function))
+                    != names::package(analysis.name(self.start))
+                    && !names::is_standard(analysis.name(self.start))
+            {
+                self.add(context, Lead::Behind(at, destination));
+            } else {
+                self.give_up();
+            }
         } else if names::is_standard(name)
             && names::package(name) != names::package(analysis.name(context.function))
         {
@@ -284,8 +310,24 @@ impl<'a, 'd> Search<'a, 'd> {
         context.change == Change::Computed && (context.is_certain || is_first)
     }
 
+    /// Beyond the limit, a value is followed only in the package that has made it, unless that is the standard library's.
+    fn goes_on_in(&self, function: Id) -> bool {
+        let [start, here] = [self.start, function].map(|id| self.analysis.name(id));
+        let is_home = !names::is_standard(start) && names::package(start) == names::package(here);
+        if !is_home {
+            self.give_up();
+        }
+        is_home
+    }
+
+    fn give_up(&self) {
+        self.analysis.unfinished.borrow_mut().insert(self.analysis.name(self.start));
+    }
+
     fn enter(&mut self, context: &Context, at: usize, callee: Id, place: Place) {
-        if context.can_descend() {
+        if !context.is_unlimited() && context.calls.len() >= DESCENT_MAX {
+            self.give_up();
+        } else if context.is_unlimited() || context.distance < DISTANCE_MAX || self.goes_on_in(callee) {
             let calls = [&context.calls[..], &[(context.function, at)]].concat();
             let inner = Context { function: callee, calls, distance: context.distance + 1, ..*context };
             self.add(&inner, Lead::Value((None, self.analysis.body(callee).inside(place))));
@@ -323,7 +365,8 @@ impl<'a, 'd> Search<'a, 'd> {
         let signature = analysis.program.facts.signature(analysis.program.symbol(context.function).address);
         let is_provider = is_computed && signature.iter().all(|parameter| parameter.is_result);
         outer.distance += usize::from(!is_provider || outer.distance == 0);
-        if outer.distance > DISTANCE_MAX && !context.is_unlimited() {
+        let is_far = outer.distance > DISTANCE_MAX && !context.is_unlimited();
+        if is_far && !self.goes_on_in(context.function) {
             return Vec::new();
         }
         let mut sites = analysis.sites(context.function);
@@ -332,6 +375,7 @@ impl<'a, 'd> Search<'a, 'd> {
         }
         if self.dispatches(context) || is_computed && context.distance == 0 {
             sites.extend(analysis.interface_calls(context.function));
+            sites.extend(analysis.reflected_calls(context.function));
         }
         let calls =
             sites.into_iter().filter(|(id, at)| self.analysis.body(*id).steps[*at].action == Action::Call);
@@ -365,60 +409,6 @@ impl<'a, 'd> Search<'a, 'd> {
             }
         }
     }
-
-    fn find_owner(&mut self, context: &Context, at: usize, place: Place) {
-        let (analysis, body) = (self.analysis, self.analysis.body(context.function));
-        for (origin, place) in body.origins(at, place) {
-            let Some(origin) = origin else {
-                self.find_owner_in_callers(context, at, place);
-                continue;
-            };
-            let (step, callee) = (&body.steps[origin], body.callee(origin));
-            match body.target(origin) {
-                Some(variable) if analysis.is_variable(variable) => {
-                    self.keep(context, at, Keeper::Variable(variable));
-                }
-                _ if callee.starts_with("runtime.mapa") => {
-                    self.add(&context.cached_if(is_cache(&body, origin)), Lead::Behind(origin, PASSED[1]));
-                }
-                _ if step.action == Action::Call => {
-                    // An object that a caller only lends is the state of some work, such as a parser.
-                    let is_lent =
-                        context.distance > context.calls.len() && (body.steps[at].action != Action::Store);
-                    self.add(&context.doubtful_if(is_lent), Lead::Value((Some(origin), place)));
-                }
-                _ => {
-                    let base = step.pointer.map(|(base, _)| base).or(step.reads.first().copied());
-                    self.open.extend(base.map(|base| (context.clone(), Lead::Behind(origin, base))));
-                }
-            }
-        }
-    }
-
-    fn find_owner_in_callers(&mut self, context: &Context, at: usize, place: Place) {
-        let (analysis, function) = (self.analysis, context.function);
-        for (outer, call) in self.callers(context).into_iter().filter(|_| PASSED.contains(&place)) {
-            self.add(&outer, Lead::Behind(call, place));
-        }
-        self.keep_if_constructor(context);
-        // An option of a constructor is a closure that takes only the object.
-        let signature = analysis.program.facts.signature(analysis.program.symbol(function).address);
-        let is_option = names::is_numbered_function(analysis.name(function))
-            && place == PASSED[0]
-            && signature.iter().filter(|parameter| !parameter.is_result).count() == 1
-            && analysis.body(function).calls().next().is_none();
-        let is_early = |site: &(Id, usize)| analysis.runs_at(*site).only_once().is_some();
-        if is_option && let Some((maker, _)) = analysis.sites(function).into_iter().find(is_early) {
-            self.keep(context, at, Keeper::Function(maker));
-        }
-        // The receiver of a handler is registered once.
-        let name = analysis.name(function);
-        if name.ends_with(".ServeHTTP") && place == PASSED[0]
-            || name.ends_with("-fm") && !PASSED.contains(&place)
-        {
-            self.keep(context, at, Keeper::Function(function));
-        }
-    }
 }
 
 impl Context {
@@ -434,13 +424,21 @@ impl Context {
         self.is_certain && self.change == Change::Computed
     }
 
-    fn can_descend(&self) -> bool {
-        self.is_unlimited() || self.distance < DISTANCE_MAX && self.calls.len() < 2
-    }
-
     /// A cache answers in place of the function, so any change of that counts.
     fn cached_if(&self, is_cache: bool) -> Self {
         Self { change: if is_cache { Change::Computed } else { self.change }, ..self.clone() }
+    }
+}
+
+/// The argument behind which a function stores the one in `place` by reflection.
+fn reflected_destination(function: &str, place: Place) -> Option<Place> {
+    /// The words of a `reflect.Value`, or of a slice.
+    const FIRST_LEN: usize = 3;
+    if PASSED[..FIRST_LEN].contains(&place) {
+        (function.starts_with("encoding/") && function.ends_with(".Unmarshal"))
+            .then_some(PASSED[FIRST_LEN + 1])
+    } else {
+        (function.starts_with("reflect.Value.Set") || function == "reflect.Copy").then_some(PASSED[1])
     }
 }
 
@@ -449,19 +447,4 @@ fn is_transformed(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>
     let is_call = |input: &Input<'_>| matches!(input, Input::Symbol(name) if !names::is_runtime(name) && analysis.program.find(name, false).is_some_and(|id| analysis.is_function(id)));
     output.inputs.iter().any(|input| matches!(input, Input::Parameter(_)))
         && (names::is_standard(analysis.name(function)) || output.inputs.iter().any(is_call))
-}
-
-/// Whether a function looks into a map of some type, calls another function, and then assigns to the map.
-fn is_cache(body: &Body<'_>, assignment: usize) -> bool {
-    let kind = |at| body.origins(at, PASSED[0]).into_iter().find_map(|(origin, _)| body.target(origin?));
-    let is_lookup =
-        |at: &usize| body.callee(*at).starts_with("runtime.mapaccess") && kind(*at) == kind(assignment);
-    body.calls().filter(is_lookup).any(|lookup| {
-        // The way round a serving loop belongs to another request.
-        let later =
-            reach([lookup], usize::MAX, |at| body.next[at].iter().copied().filter(move |to| *to > lookup));
-        let computes =
-            |at: &usize| body.steps[*at].action == Action::Call && !names::is_runtime(body.callee(*at));
-        later.contains(&assignment) && later.range(..assignment).any(computes)
-    })
 }

@@ -1,11 +1,14 @@
 //! Finds the changed functions that a process has already run, and whose results are still in use.
 
+use std::collections::BTreeSet;
+
 use suture_delta::go::OldCode;
 use suture_delta::report::AlreadyRun;
 
 use super::edits::{Edit, Edits};
 use super::repairs;
 use crate::analysis::{Analysis, Change, Input, Keeper, Output, Root, Search, Sink, reach};
+use crate::arch::PASSED;
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -35,6 +38,18 @@ pub(super) fn find(
     of_edits(edits, &counted).into_iter().chain(others).collect()
 }
 
+/// Tells the reviewer for which other functions [`find`] has reached a limit of its search.
+pub(super) fn unfinished(edits: &Edits<'_, '_>, found: &[AlreadyRun]) -> Option<String> {
+    let mut all = edits.sides[0].unfinished.take();
+    all.retain(|name| found.iter().all(|run| run.function != *name));
+    (!all.is_empty()).then(|| {
+        format!(
+            "check that no cache or setting keeps old results of these functions, which spread too far to follow: {}",
+            Vec::from_iter(all).join(", ")
+        )
+    })
+}
+
 /// The process shows the closures in `counted`.
 pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id]) -> Vec<AlreadyRun> {
     let name = |edit: &Edit<'_>| edits.sides[0].name(edit.ids[0]).to_owned();
@@ -57,7 +72,7 @@ fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id,
             && !old.name(*id).ends_with(",error")
     };
     let keeper = |function: Id| {
-        let tables = reach([function], 2, |id| old.users(id).filter(is_table));
+        let tables = reach([function], usize::MAX, |id| old.users(id).filter(is_table));
         let is_taker = |user: Id, id: Id| {
             old.is_function(user) && is_removed(user) && old.receivers(user, id).iter().any(Option::is_some)
         };
@@ -82,10 +97,17 @@ fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id,
 fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<String> {
     let ([old, new], [before, after]) = (&edits.sides, edit.ids);
     let runs = old.runs(before);
-    let mut keepers: Vec<_> = Search::keepers(old, before, &outdated(old, edit, counted))
-        .into_iter()
-        .map(|keeper| (old, keeper))
-        .collect();
+    let mut outputs = outdated(old, edit, counted);
+    let mut found = Search::keepers(old, before, &outputs);
+    if !found.is_empty() {
+        let (live, len) = (old.outside_tests(before), outputs.len());
+        outputs.retain(|(output, _)| live.contains(&output.at) && !is_outlined(edits, edit, output));
+        if outputs.len() < len {
+            old.unfinished.borrow_mut().remove(old.name(before));
+            found = Search::keepers(old, before, &outputs);
+        }
+    }
+    let mut keepers: Vec<_> = found.into_iter().map(|keeper| (old, keeper)).collect();
     if !runs.roots.is_empty() || old.is_guarded(before) {
         let is_added = |output: &&Output<'_>| {
             !matches!(output.sink, Sink::Result(_))
@@ -145,6 +167,31 @@ fn outdated<'e, 'd>(
         _ => Some(Change::Computed),
     };
     before.iter().filter_map(|output| Some((output, change(output)?))).collect()
+}
+
+/// Whether the new function makes the same store in a helper that the old one had inlined.
+fn is_outlined(edits: &Edits<'_, '_>, edit: &Edit<'_>, store: &Output<'_>) -> bool {
+    let [old, new] = &edits.sides;
+    let is_same = |helper: Id, other: &Output<'_>| {
+        let (mut inputs, name) = (BTreeSet::new(), new.name(helper));
+        for input in &other.inputs {
+            if let Input::Parameter(index) = input {
+                let arguments =
+                    edit.outputs[1].iter().filter(|own| own.sink == Sink::Argument(name, PASSED[*index]));
+                inputs.extend(arguments.flat_map(|argument| &argument.inputs));
+            } else {
+                inputs.insert(input);
+            }
+        }
+        inputs.into_iter().eq(&store.inputs)
+    };
+    let mut helpers = new
+        .targets(edit.ids[1])
+        .filter(|id| new.is_function(*id) && old.program.inlines(edit.ids[0], new.name(*id)));
+    matches!(store.sink, Sink::Field(_))
+        && helpers.any(|helper| {
+            new.outputs(helper).iter().any(|other| other.sink == store.sink && is_same(helper, other))
+        })
 }
 
 fn is_counter(output: &Output<'_>) -> bool {

@@ -3,6 +3,7 @@
 mod blame;
 mod candidate;
 mod hooks;
+mod layout;
 mod merge;
 mod source;
 mod testing;
@@ -57,6 +58,7 @@ impl<'a> GoFixes<'a> {
         let (mut trees, mut announced) = (Trees::new(recipe, source), BTreeSet::new());
         let (mut options, mut settled, mut git) = (Vec::new(), Vec::new(), Repositories::default());
         let mut lacks_source = vec![false; fixes.len()];
+        let newest_go = candidate::newest_go(recipe.info.toolchain(), fixes);
         for ((module, fix), lacks_source) in fixes.iter().zip(&mut lacks_source) {
             if announced.insert((module, &fix.version)) {
                 on_step(&format!("fetching {module} {}", fix.version));
@@ -64,7 +66,8 @@ impl<'a> GoFixes<'a> {
             let found = if fix.is_folded && trees.never_uses(&fix.functions) {
                 Err(FixState::Unused)
             } else {
-                Candidate::all(&mut trees, module, fix, &mut git, lacks_source).map_err(FixState::Refused)
+                Candidate::all(&mut trees, module, fix, newest_go.as_deref(), &mut git, lacks_source)
+                    .map_err(FixState::Refused)
             };
             settled.push(found.as_ref().err().cloned());
             options.push(found.unwrap_or_default());
@@ -73,7 +76,14 @@ impl<'a> GoFixes<'a> {
             let drafts = all.iter().filter_map(|one| one.draft(&trees.running(&one.module).ok()?));
             drafts.filter(|take| !take.files.is_empty()).min_by_key(|take| take.files.len())
         };
-        let (drafts, (search, candidates)) = (options.iter().map(draft).collect(), Search::among(&options));
+        let (drafts, (mut search, candidates)) =
+            (options.iter().map(draft).collect(), Search::among(&options));
+        for (number, candidate) in candidates.iter().enumerate() {
+            tracing::debug!(number, %candidate);
+            if let Some(why) = layout::obstacle(candidate, &mut trees, order.running.unwrap_or_default()) {
+                search.reject(number, why);
+            }
+        }
         Self {
             trees,
             merger: Merger::default(),
@@ -131,8 +141,10 @@ impl Ports for GoFixes<'_> {
         let rate = |number: usize, place: &Place| {
             all[number].files.iter().map(|file| blame::rate(place, file)).max().unwrap_or(Match::None)
         };
-        let containing = |number| (0..all.len()).filter(|other| all[*other].contains(&all[number])).collect();
-        self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &containing));
+        let repeating = |(number, symbol): (usize, &str)| {
+            (0..all.len()).filter(|other| blame::repeats(&all[*other], &all[number], symbol)).collect()
+        };
+        self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &repeating));
     }
 
     fn tests(&self, change: usize) -> Vec<Test> {

@@ -3,11 +3,13 @@
 mod toolchain;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use semver::Version;
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, Take};
+use suture_text::page::listed;
 
 use super::trees::{Module, ModulePath, Trees, Versions};
 use super::{source, testing};
@@ -68,15 +70,18 @@ pub(super) struct FileChange {
     pub(super) running: Content,
     pub(super) old: Content,
     pub(super) new: Content,
-    pub(super) declarations: BTreeSet<String>,
+    /// The changed declarations, each with a digest of its edit.
+    pub(super) declarations: BTreeMap<String, u64>,
 }
 
 impl Candidate {
     /// The candidates for a fix, the best first, or why there is none. Sets `lacks_source` if a later attempt may find more.
+    /// `newest_go` is the result of [`newest_go`].
     pub(super) fn all(
         trees: &mut Trees<'_>,
         module: &str,
         fix: &FixLocation,
+        newest_go: Option<&str>,
         git: &mut Repositories,
         lacks_source: &mut bool,
     ) -> Result<Vec<Self>, String> {
@@ -102,7 +107,11 @@ impl Candidate {
             return Err(unchanged);
         }
         *lacks_source = is_missing(&picked);
-        let mut all = vec![Ok(picked.unwrap_or_default()), upgrade, Self::backport(trees, module, fix)];
+        let newest = newest_go
+            .filter(|_| module == STANDARD && matches!(upgrade, Ok(Some(_))))
+            .map_or(Ok(None), |newest| Self::upgrade(trees, module, newest, &fix.packages));
+        let mut all =
+            vec![Ok(picked.unwrap_or_default()), newest, upgrade, Self::backport(trees, module, fix)];
         if module != STANDARD && !fix.packages.is_empty() {
             all.push(Self::upgrade(trees, module, &fix.version, &BTreeSet::new()));
         }
@@ -193,7 +202,7 @@ impl Candidate {
         // An advisory may name a later release than the one that made the fix.
         let has_fix = |file: &FileChange| {
             fix.functions.is_empty()
-                || !fix.functions.is_disjoint(&file.declarations)
+                || fix.functions.iter().any(|name| file.declarations.contains_key(name))
                 || file.path.starts_with("vendor")
         };
         Ok(Some(found).filter(|found| found.files.iter().any(has_fix)))
@@ -245,16 +254,31 @@ impl Candidate {
     /// Whether it makes all changes of the other.
     pub(super) fn contains(&self, other: &Self) -> bool {
         let is_later = [self.method, other.method] == [Method::Upgrade; 2];
-        self.options == other.options
-            && other.files.iter().all(|theirs| {
-                self.files.iter().filter(|ours| ours.path == theirs.path && ours.owner == theirs.owner).any(
-                    |ours| {
-                        is_later && self.packages[&ours.owner] >= other.packages[&ours.owner]
-                            || ours.old == theirs.old && ours.new == theirs.new
-                    },
-                )
-            })
+        other.files.iter().all(|theirs| {
+            self.files.iter().filter(|ours| ours.path == theirs.path && ours.owner == theirs.owner).any(
+                |ours| {
+                    is_later && self.packages[&ours.owner] >= other.packages[&ours.owner]
+                        || ours.old == theirs.old && ours.new == theirs.new
+                },
+            )
+        })
     }
+}
+
+impl fmt::Display for Candidate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let files: Vec<_> = self.files.iter().map(|file| file.path.display().to_string()).collect();
+        write!(f, "{:?} of {} {}: {}", self.method, self.module, self.version, listed(&files, 4))
+    }
+}
+
+/// The last release of the program's line of Go that has one of these fixes. Its packages are preferred: it repairs
+/// the regressions of earlier fixes, and the fixes of later lines build on those repairs.
+pub(super) fn newest_go(toolchain: &str, fixes: &[(String, FixLocation)]) -> Option<String> {
+    let line = number(STANDARD, toolchain).ok()?.minor;
+    let standard = fixes.iter().filter(|(module, _)| module == "stdlib");
+    let versions = standard.flat_map(|(_, fix)| number(STANDARD, &fix.version));
+    versions.filter(|version| version.minor == line).max().map(|version| version.to_string())
 }
 
 /// The versions that a release requires of the linked modules, and of the others.
