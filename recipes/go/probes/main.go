@@ -91,6 +91,10 @@ func passes(word string, c *connection) bool {
 		return !converts("xn--example-.test")
 	case "key-updates":
 		return !acceptsKeyUpdates(40)
+	case "der-memory":
+		return bytesForBadSequence() < 30<<20
+	case "der-depth":
+		return !parsesSequences(10_100)
 	case "preface":
 		return dropsSilentClient()
 	case "xml-depth":
@@ -100,7 +104,7 @@ func passes(word string, c *connection) bool {
 	}
 	block, _ := pem.Decode(pem.EncodeToMemory(&pem.Block{Type: "A", Bytes: []byte("b")}))
 	return string(block.Bytes) == "b" && c.handlers(1) == 1 && verifies(ordinary) && !verifies(excluded) &&
-		converts("xn--bcher-kva.test") && decodes(100) && acceptsKeyUpdates(2)
+		converts("xn--bcher-kva.test") && decodes(100) && parsesSequences(100) && acceptsKeyUpdates(2)
 }
 
 func main() {

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"encoding/asn1"
 	"encoding/xml"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"runtime"
 	"strings"
 	"time"
 )
@@ -26,6 +28,31 @@ func (*nested) UnmarshalXML(decoder *xml.Decoder, start xml.StartElement) error 
 
 func decodes(depth int) bool {
 	return xml.Unmarshal([]byte(strings.Repeat("<a>", depth)+strings.Repeat("</a>", depth)), new(nested)) == nil
+}
+
+func sequence(content []byte) []byte {
+	return must(asn1.Marshal(asn1.RawValue{Tag: asn1.TagSequence, IsCompound: true, Bytes: content}))
+}
+
+type sequences []sequences
+
+func parsesSequences(depth int) bool {
+	var encoded []byte
+	for range depth {
+		encoded = sequence(encoded)
+	}
+	_, err := asn1.Unmarshal(encoded, new(sequences))
+	return err == nil
+}
+
+// The memory that the parser takes for many elements, of which the first is incomplete.
+func bytesForBadSequence() uint64 {
+	var before, after runtime.MemStats
+	encoded := sequence([]byte(strings.Repeat("\x30\x00", 400_000)))
+	runtime.ReadMemStats(&before)
+	asn1.Unmarshal(encoded, new([]struct{ A, B asn1.RawValue }))
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
 }
 
 // The address of a server that is older than any patch, and accepts unencrypted HTTP/2.

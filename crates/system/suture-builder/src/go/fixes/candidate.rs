@@ -110,8 +110,13 @@ impl Candidate {
         let newest = newest_go
             .filter(|_| module == STANDARD && matches!(upgrade, Ok(Some(_))))
             .map_or(Ok(None), |newest| Self::upgrade(trees, module, newest, &fix.packages));
-        let mut all =
-            vec![Ok(picked.unwrap_or_default()), newest, upgrade, Self::backport(trees, module, fix)];
+        let mut ports = [upgrade, Self::backport(trees, module, fix)];
+        // Several releases of a module seldom go live. The named functions show that the last one has the fix.
+        if module != STANDARD && !fix.functions.is_empty() {
+            ports.reverse();
+        }
+        let mut all = vec![Ok(picked.unwrap_or_default()), newest];
+        all.extend(ports);
         if module != STANDARD && !fix.packages.is_empty() {
             all.push(Self::upgrade(trees, module, &fix.version, &BTreeSet::new()));
         }

@@ -87,7 +87,7 @@ impl<'a> Trees<'a> {
                 let directory = self.tree(module, versions)?.join(path);
                 has_c |= self.imports.get(&directory).is_none_or(|imports| imports.contains("C"));
             }
-            if !has_c {
+            if !has_c || !self.recipe.has_cgo() {
                 return Ok(packages);
             }
         }
