@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{Instruction, Mnemonic, OpKind};
+use iced_x86::{Instruction, Mnemonic, OpKind, Register};
 
 use super::graph::{Graph, Site};
 use super::members::{Location, location};
@@ -15,8 +15,6 @@ use crate::names;
 
 /// A callee of at most so many bytes counts as a part of its caller, as `get` and `put` do.
 const HELPER_LEN_MAX: u64 = 128;
-/// How many instructions may lie between the load and the store of `count++`.
-const UPDATE_LEN: usize = 8;
 /// How far apart the words of one lock may be, in bytes.
 const LOCK_LEN: u64 = 8;
 
@@ -108,23 +106,30 @@ fn step(code: &[Instruction]) -> Option<i32> {
     if last.op0_kind() != OpKind::Memory || (last.memory_displacement64() as i64) < 0 {
         return None;
     }
-    let recent = || before.iter().rev().take(UPDATE_LEN);
-    let source = || {
-        recent().find(|one| {
-            one.op0_register() == last.op1_register()
-                && !matches!(one.mnemonic(), Mnemonic::Test | Mnemonic::Cmp)
-        })
-    };
-    let loads = |one: &Instruction| {
-        (one.mnemonic(), one.op1_kind()) == (Mnemonic::Mov, OpKind::Memory)
-            && one.memory_displacement64() == last.memory_displacement64()
-    };
+    let source = || definition(before, last.op1_register());
     let amount = match (last.mnemonic(), last.op1_kind()) {
-        (Mnemonic::Xadd, _) => source()?.try_immediate(1).ok()? as i32,
-        (Mnemonic::Mov, OpKind::Register) if recent().any(loads) => added(source()?)?,
+        (Mnemonic::Xadd, _) => source()?.0.try_immediate(1).ok()? as i32,
+        (Mnemonic::Mov, OpKind::Register) => {
+            let (sum, earlier) = source()?;
+            let summand =
+                if sum.mnemonic() == Mnemonic::Lea { sum.memory_base() } else { sum.op0_register() };
+            let (amount, (load, _)) = (added(sum)?, definition(earlier, summand)?);
+            let is_update = load.op1_kind() == OpKind::Memory
+                && load.memory_displacement64() == last.memory_displacement64();
+            is_update.then_some(amount)?
+        }
         _ => added(last)?,
     };
     matches!(amount, 1 | -1).then_some(amount)
+}
+
+/// The last instruction that sets a register, and those before it.
+fn definition(code: &[Instruction], register: Register) -> Option<(&Instruction, &[Instruction])> {
+    let sets = |one: &Instruction| {
+        one.op0_register().full_register() == register.full_register()
+            && !matches!(one.mnemonic(), Mnemonic::Test | Mnemonic::Cmp | Mnemonic::Push | Mnemonic::Pop)
+    };
+    code[..=code.iter().rposition(sets)?].split_last()
 }
 
 fn added(instruction: &Instruction) -> Option<i32> {
