@@ -103,12 +103,16 @@ impl TargetProcess {
         // its replacement.
         let is_taken = |site: &RecordedSite, bytes| {
             let mut others = self.applied().filter(|other| other.record.id != image.record.id);
-            let is_here = |other: &RecordedSite| other.jump_address == site.jump_address;
-            !image.head.switch
-                && others.any(|other| {
-                    let mut sites = other.record.sites.iter().filter(|other| is_here(other));
-                    sites.any(|other| !matches!(site_state(other, bytes), SiteState::Foreign(_)))
-                })
+            let explains = |other: &RecordedSite| {
+                let [stub, code] =
+                    [other.stub, other.code].map(|to| switch::jump_bytes(other.jump_address, to));
+                let with = |written| {
+                    switch::overlaid((site.jump_address, site.before), (other.jump_address, written))
+                };
+                switch::overlap(site.jump_address, other.jump_address)
+                    && [other.before, stub, code].map(with).contains(&bytes)
+            };
+            !image.head.switch && others.any(|other| other.record.sites.iter().any(explains))
         };
         let as_wanted = sites
             .iter()

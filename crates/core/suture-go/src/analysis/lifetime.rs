@@ -88,8 +88,9 @@ impl<'a, 'd> Search<'a, 'd> {
     ) -> Vec<Keeper> {
         let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new(), start: function };
         for (output, change) in outputs {
-            let context =
-                Context::start(function, *change).doubtful_if(is_transformed(analysis, function, output));
+            let context = Context::start(function, *change).doubtful_if(
+                is_transformed(analysis, function, output) || is_piece(analysis, function, output),
+            );
             match output.sink {
                 Sink::Variable(_) | Sink::Field(_) => search.stored(&context, output.at),
                 Sink::Argument(..) | Sink::Indirect(..) => search.passed(&context, output.at, output.place),
@@ -447,4 +448,13 @@ fn is_transformed(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>
     let is_call = |input: &Input<'_>| matches!(input, Input::Symbol(name) if !names::is_runtime(name) && analysis.program.find(name, false).is_some_and(|id| analysis.is_function(id)));
     output.inputs.iter().any(|input| matches!(input, Input::Parameter(_)))
         && (names::is_standard(analysis.name(function)) || output.inputs.iter().any(is_call))
+}
+
+/// Whether an output is a token or the unread rest of a parser that takes bytes and returns some of them.
+fn is_piece(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
+    const BYTES: &str = "[]uint8";
+    let Sink::Result(place) = output.sink else { return false };
+    let sides = [false, true].map(|is_result| passing::typed(analysis.program, function, is_result));
+    sides.iter().all(|side| side.iter().any(|(_, kind)| *kind == BYTES))
+        && [BYTES, "string"].into_iter().any(|kind| sides[1].contains(&(place, kind)))
 }

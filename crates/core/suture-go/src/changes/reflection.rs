@@ -164,7 +164,9 @@ pub(super) fn made_types<'d>(old: &Program<'_, '_>, new: &Program<'_, 'd>) -> Ve
         let mut uses = body.steps[at].writes.iter().flat_map(|place| body.uses(Some(at), *place));
         uses.any(|(user, _)| !names::is_runtime(body.callee(user)))
     };
-    let is_seen = |name: &str, site: (Id, usize)| is_compared(site) || is_beside_maker(name, site.0) && is_passed_on(site);
+    let is_seen = |name: &str, site: (Id, usize)| {
+        is_compared(site) || is_beside_maker(name, site.0) && is_passed_on(site)
+    };
     unnamed
         .into_iter()
         .filter(|(id, name)| analysis.sites(*id).into_iter().any(|site| is_seen(name, site)))

@@ -78,7 +78,8 @@ pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>, options: &Options) -> Types<'d>
         found.refusals.push(refusal(kind, RefusalCode::TypeLayoutChanged, &message, &help));
     }
     for name in reflection::made_types(old, new) {
-        let message = "new code uses this type, but reflection in the process may have made another descriptor for it";
+        let message =
+            "new code uses this type, but reflection in the process may have made another descriptor for it";
         found.unless_compatible(name, RefusalCode::TypeIdentityChanged, message, options);
     }
     shadows::compare(pairs, options, &mut found);

@@ -113,7 +113,10 @@ func undecided(n int) int { return twice(n) + «10|20» }
 func passingOutlined(l *limits) { l.set(10) }
 func byOutlined(l *limits) { l.set(«10|20») }
 var shared = &limits{}
+var input []byte
+func passingRest(text []byte) []byte { return text[«2|3»:] }
 func indirectly(n int) {
+	outgoing.push(len(passingRest(input)))
 	cached(n); down1(undecided(n)); passingOutlined(shared); byOutlined(shared)
 	outgoing.push(passingQueue(n)); rules.add(byRule(n))
 	dial.usedTestHooks = &limits{}; passingTestHook(dial); byUsedHook(dial)
