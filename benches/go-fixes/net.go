@@ -21,6 +21,9 @@ import (
 
 const address = "127.0.0.1:18800"
 
+// The file of an advisory may add a probe.
+var further = func(io.Writer) {}
+
 func try(out io.Writer, work func()) {
 	defer func() { fmt.Fprintln(out, recover()) }()
 	work()
@@ -108,6 +111,7 @@ func serve(out http.ResponseWriter, in *http.Request) {
 	try(out, func() { frames(out) })
 	unfinishedField(out)
 	invalidSetting(out)
+	further(out)
 	choose := (&httpproxy.Config{HTTPProxy: "proxy.example", NoProxy: "*.example.org"}).ProxyFunc()
 	proxy, err := choose(&url.URL{Scheme: "http", Host: "[2001:db8::1%.example.org]:80"})
 	fmt.Fprintln(out, proxy, err, request())

@@ -101,7 +101,11 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
     let mut found = Search::keepers(old, before, &outputs);
     if !found.is_empty() {
         let (live, len) = (old.outside_tests(before), outputs.len());
-        outputs.retain(|(output, _)| live.contains(&output.at) && !is_outlined(edits, edit, output));
+        outputs.retain(|(output, _)| {
+            live.contains(&output.at)
+                && !is_outlined(edits, edit, output)
+                && !is_only_widened(old, edit, output)
+        });
         if outputs.len() < len {
             old.unfinished.borrow_mut().remove(old.name(before));
             found = Search::keepers(old, before, &outputs);
@@ -192,6 +196,28 @@ fn is_outlined(edits: &Edits<'_, '_>, edit: &Edit<'_>, store: &Output<'_>) -> bo
         && helpers.any(|helper| {
             new.outputs(helper).iter().any(|other| other.sink == store.sink && is_same(helper, other))
         })
+}
+
+/// Whether an output differs only in that the rewriter allocates new fields behind its object.
+fn is_only_widened(old: &Analysis<'_, '_>, edit: &Edit<'_>, output: &Output<'_>) -> bool {
+    edit.outputs[1].iter().filter(|other| other.sink == output.sink).any(|other| {
+        let made = other.inputs.iter().find_map(|input| match input {
+            Input::Symbol(name) => name.split_once("sutureMade_"),
+            _ => None,
+        });
+        made.is_some_and(|(package, own)| {
+            let kind = [package, own].concat();
+            output.inputs.symmetric_difference(&other.inputs).all(|input| match input {
+                Input::Symbol(name) => {
+                    names::of_type(name) == kind
+                        || name.contains(".sutureMade_")
+                        || name.contains(".sutureWide_")
+                }
+                Input::Field(offset) => *offset >= old.program.facts.size(&kind),
+                _ => false,
+            })
+        })
+    })
 }
 
 fn is_counter(output: &Output<'_>) -> bool {

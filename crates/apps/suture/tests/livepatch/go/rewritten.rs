@@ -136,9 +136,9 @@ func main() { allow(); for _, trap := range traps { trap() } }
 /// As in HTTP/2 Rapid Reset, the fix counts running handlers, and tells the loop of their end by a new message.
 const SESSIONS: &str = r#"package main
 import ("bufio"; "fmt"; "os"; "runtime"; "strings")
-type conn struct { messages chan string«|; running int» }
+type conn struct { peer *conn; messages chan string«|; running int» }
 var open = map[string]chan string{}
-func accept(messages chan string) { c := &conn{messages: messages}; c.serve() }
+func accept(messages chan string) { c := &conn{messages: messages}; c.peer = c; c.serve() }
 func (c *conn) serve() {
 	for message := range c.messages {
 		switch message {
