@@ -110,7 +110,7 @@ func cached(n int) { if _, ok := verdicts[n]; !ok { verdicts[n] = ask6(n) } }
 func undecided(n int) int { return twice(n) + «10|20» }
 // The indented function can be inlined, until the fix makes it longer.
  func (l *limits) set(n int) { «|twice(n); twice(n);» l.most = n }
-func passingOutlined(l *limits) { l.set(10) }
+func passingOutlined(l *limits) { println(); l.set(10) }
 func byOutlined(l *limits) { l.set(«10|20») }
 var shared = &limits{}
 var input []byte
