@@ -107,6 +107,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     let mut report = report::describe(&versions, &lowered, &mut findings);
     add_waiting_hosts(&versions, &mut lowered, &findings);
     check_hosts(&old_jar, &foreign, (&versions, &lowered), &mut findings);
+    findings.refuse_certain_conditions();
     if lowered.changed.is_empty() && findings.refusals.is_empty() {
         findings.refuse(
             NoDifference,

@@ -107,6 +107,22 @@ impl<'o> Findings<'o> {
         }
     }
 
+    /// Refuses now what every JVM would refuse.
+    pub(crate) fn refuse_certain_conditions(&mut self) {
+        let certain: Vec<_> = self
+            .conditions
+            .iter()
+            .filter(|((_, facts, refuses), _)| *refuses && facts.is_empty())
+            .map(|((symbol, ..), why)| (symbol.clone(), format!("it {why}")))
+            .collect();
+        for (symbol, message) in certain {
+            let help = format!(
+                "if that can't happen in your program, say --ignore-symbol '{symbol}'; or else {RESTART}"
+            );
+            self.refuse(RefusalCode::TypeLayoutChanged, None, &symbol, &message, &help);
+        }
+    }
+
     pub(crate) fn take_conditions(&mut self) -> Vec<Condition> {
         let all = std::mem::take(&mut self.conditions).into_iter();
         all.map(|((function, facts, refuses), why)| Condition { function, why, facts, refuses }).collect()

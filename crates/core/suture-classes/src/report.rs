@@ -82,9 +82,8 @@ pub(crate) fn describe_conditions(
                         | [Fact::Reverting, ..]
                 )
         };
-        if let Some(Condition { function, why, facts, .. }) = group.iter().find(is_likely) {
-            let verb = if facts.is_empty() { "will" } else { "may" };
-            findings.notes.insert(format!("a JVM {verb} refuse the patch: {function} {why}"));
+        if let Some(Condition { function, why, .. }) = group.iter().find(is_likely) {
+            findings.notes.insert(format!("a JVM may refuse the patch: {function} {why}"));
         }
     }
 }

@@ -19,9 +19,7 @@ use crate::findings::Findings;
 use crate::initialiser::decision;
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
 
-/// The bounds on callers apply once so many methods have been read. In a large jar, nearly all methods are callers at some distance.
-const VISITS_FREE: usize = 150;
-/// How many calls above a changed method all its callers are followed.
+/// How many calls above a changed method all its callers are followed. Without a bound, that is most of a large jar.
 const CALLER_DEPTH: usize = 6;
 /// Further up, a changed result is followed while a method has at most so many callers.
 const FEW_CALLERS: usize = 2;
@@ -53,8 +51,8 @@ pub(super) struct Search<'p> {
     pub(super) exported: BTreeMap<Id<'p>, usize>,
     /// The changed methods by which collections place their elements.
     pub(super) placing: BTreeSet<Id<'p>>,
-    /// The changed methods whose results a bound has kept from being followed to their end.
-    unfinished: BTreeSet<Id<'p>>,
+    /// The changed methods whose results a bound has kept from being followed to their end, each with the last method.
+    unfinished: BTreeSet<(Id<'p>, Id<'p>)>,
     stored: BTreeSet<Stored<'p>>,
     /// For each field, the methods that combine or compare it in another way than before.
     readers: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
@@ -83,9 +81,7 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
     let (program, mut search) = (analysis.program, Search::default());
     let mut pending: BTreeSet<_> = depths.keys().copied().collect();
     let callers_max = CALLERS_MAX.max(pending.len());
-    let mut visits = 0;
     for round in 1..=ROUNDS_MAX {
-        visits += pending.len();
         // The callers that each changed result goes to.
         let mut takers = Vec::new();
         let known = std::mem::take(&mut depths);
@@ -143,20 +139,16 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                     != Some(effects)
             {
                 let callers = callers(program, method);
-                let is_followed = visits < VISITS_FREE
-                    || above <= CALLER_DEPTH
-                    || changes_result && callers.len() <= FEW_CALLERS;
-                takers.push((causes, callers.clone()));
+                let is_followed = above <= CALLER_DEPTH || changes_result && callers.len() <= FEW_CALLERS;
+                takers
+                    .push((causes.iter().map(|cause| (*cause, method)).collect::<Vec<_>>(), callers.clone()));
                 for caller in callers.into_iter().filter(|_| is_followed) {
                     next[usize::from(changes_values)].insert(caller);
                     depths.entry(caller).and_modify(|known| *known = above.min(*known)).or_insert(above);
                 }
             }
         }
-        for callers in next
-            .iter_mut()
-            .filter(|callers| callers.len() > callers_max && visits + callers.len() > VISITS_FREE)
-        {
+        for callers in next.iter_mut().filter(|callers| callers.len() > callers_max) {
             callers.retain(|caller| may_store(program, *caller));
         }
         pending = &next[0] | &next[1];
@@ -169,12 +161,13 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
 
 /// Turns the stored results into conditions.
 pub(super) fn describe(program: &Program<'_>, search: &Search<'_>, findings: &mut Findings<'_>) {
-    for &cause @ [class, name, descriptor] in &search.unfinished {
+    let lacks_input =
+        |id: Id<'_>| id[2].starts_with("()") && !program.method(Side::New, id).is_some_and(has_input);
+    for &(cause @ [class, name, descriptor], last) in &search.unfinished {
         let (symbol, why) = (names::member(class, name), "has too many callers to follow all its results");
-        // Such a method provides a setting. The results of the others are data that the old code has accepted.
-        if descriptor.starts_with("()")
-            && program.method(Side::New, cause).is_none_or(|method| !has_input(method))
-        {
+        // A plain value is a setting. An object such as a parser is one only until it has met input, and yields accepted data.
+        let is_plain = class_of(split(descriptor).1).is_none_or(|result| result.starts_with("java/"));
+        if lacks_input(cause) && (is_plain || lacks_input(last)) {
             findings.expose_if(vec![Fact::Initialised(shown(class))], &symbol, why);
         } else {
             findings.notes.insert(format!("{symbol} {why}; rehearse with a probe on old objects"));

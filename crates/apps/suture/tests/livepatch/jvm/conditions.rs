@@ -168,6 +168,11 @@ pub(super) fn choose(pair: &Pair, classes: &str, options: &[&str]) {
     assert_eq!(made.exit, Some(0), "{made:?}");
 }
 
+pub(super) fn not_built(pair: &Pair, class: &str, words: &str) {
+    let made = pair.try_diff(&["--class", class]);
+    assert!(made.exit == Some(3) && made.json["refusals"].to_string().contains(words), "{made:?}");
+}
+
 pub(super) fn refused(pair: &Pair, verb: &[&str], target: &Target, code: &str, words: &str) {
     let ran = pair.operate(verb, target, if code == "busy" { &["--timeout", "1s"] } else { &LONG });
     assert!(
@@ -180,9 +185,8 @@ pub(super) fn refused(pair: &Pair, verb: &[&str], target: &Target, code: &str, w
 fn a_patch_that_would_misread_or_lose_state_is_refused() {
     let pair = hazards();
     let mut target = start(INSTALLED, &pair.old, &[]);
-    choose(&pair, "Range", &[]);
-    // It has no such object yet, but one that is made under the patch would stand in the way of a revert.
-    refused(&pair, &["apply"], &target, "foreign-data", "would misread");
+    // Even an object that is made under the patch would stand in the way of a revert.
+    not_built(&pair, "Range", "would misread");
     choose(&pair, "Late Mode Tries", &["--value=Mode.isStrict=true"]);
     for (class, words) in [("Late", "app.Late.open"), ("Mode", "stated value")] {
         target.ask(&format!("keep {class}"));
@@ -206,8 +210,7 @@ fn a_patch_that_would_misread_or_lose_state_is_refused() {
 fn only_a_class_in_use_needs_values_for_new_fields_but_coroutines_always_keep_their_states() {
     let pair = hazards();
     let mut target = start(INSTALLED, &pair.old, &[]);
-    choose(&pair, "Suspended", &[]);
-    refused(&pair, &["apply"], &target, "foreign-data", "wrong place");
+    not_built(&pair, "Suspended", "wrong place");
     choose(&pair, "Unset", &["--ignore-symbol=app.Unset.limit"]);
     done(&pair, &["apply"], &target);
     assert_eq!(target.ask("Unset"), "5");

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::conditions::{MAIN, already_run, choose, refused};
+use super::conditions::{MAIN, already_run, choose, not_built, refused};
 use super::{INSTALLED, done, jars, start};
 use crate::support::{LONG, Pair, run};
 
@@ -51,12 +51,8 @@ fn harmless_changes_go_live_and_others_only_in_classes_that_are_not_in_use() {
             assert_eq!(target.ask(line), answer, "{line}");
         }
     }
-    for (class, words) in [
-        ("Maker", "lambdas"),
-        ("Machine", "loses a constant"),
-        ("Door", "Door.OPEN"),
-        ("Shared", "lowered by"),
-    ] {
+    not_built(&pair, "Shared", "lowered by");
+    for (class, words) in [("Maker", "lambdas"), ("Machine", "loses a constant"), ("Door", "Door.OPEN")] {
         choose(&pair, class, &[]);
         refused(&pair, &["apply"], &target, "foreign-data", words);
     }
