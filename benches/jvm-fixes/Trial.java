@@ -27,7 +27,7 @@ public abstract class Trial {
         for (int i = 1; i < arguments.length; i++) {
             try {
                 Class.forName(arguments[i]);
-            } catch (NoClassDefFoundError optional) {
+            } catch (NoClassDefFoundError | UnsatisfiedLinkError | ExceptionInInitializerError optional) {
                 System.err.println(arguments[i] + " needs an optional library: " + optional);
             }
         }

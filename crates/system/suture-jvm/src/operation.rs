@@ -154,8 +154,10 @@ impl Jvm {
     }
 
     fn try_once(&self, order: &Order<'_>, deadline: Instant) -> Result<Done, Refusal> {
-        let record = self.record()?;
+        let (record, start) = (self.record()?, Instant::now());
         let Plan { listing, mut done, fitted } = self.plan(&record, order)?;
+        // Reading the other jars must not use up the time that the JVM has to answer.
+        let deadline = deadline + start.elapsed();
         // Applying again also reaches a class that was loaded during an earlier switch.
         let has_missed = |patch: &Patch| {
             done.ids.contains(&patch.id)
