@@ -35,6 +35,7 @@ scenarios! {
     fix_debian_package
     fix_go_dependency
     fix_go_module
+    fix_go_one_build
     fix_go_one_by_one
     fix_go_recipes
     fix_go_tests

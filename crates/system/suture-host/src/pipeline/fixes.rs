@@ -51,20 +51,14 @@ impl Trials<'_> {
                 break (best, accepted, tests);
             }
         };
-        let mut has_effect = BTreeMap::new();
+        let mut effective = BTreeSet::new();
         if let Some((built, pair)) = &best {
             self.observer.builds(pair)?;
-            for change in &accepted {
-                // An inlined function shows only in its callers, which another fix may have changed.
-                let shows = accepted.len() == 1
-                    || self.fixes.shows_in(*change, &built.whole.report)
-                    || matches!(self.trial(&[*change].into())?, Trial::Passed(_));
-                has_effect.insert(*change, shows);
-            }
+            effective = self.effective(&accepted, built)?;
         }
         let result = |(fix, state)| {
             let (fate, draft, tests) = match state {
-                FixState::Accepted(change) if has_effect.get(&change) == Some(&true) => {
+                FixState::Accepted(change) if effective.contains(&change) => {
                     (Fate::Live, None, tests.get(&change).cloned())
                 }
                 FixState::Accepted(_) => (Fate::Open(UNCHANGED.to_owned()), None, None),
@@ -77,6 +71,21 @@ impl Trials<'_> {
         };
         let results = self.fixes.states().into_iter().enumerate().map(result).collect();
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
+    }
+
+    /// The accepted changes that alter the program.
+    fn effective(&mut self, accepted: &BTreeSet<usize>, built: &Built) -> Result<BTreeSet<usize>, Failure> {
+        let shows = |change: &usize| accepted.len() == 1 || self.fixes.shows_in(*change, &built.whole.report);
+        let (mut found, hidden): (BTreeSet<_>, BTreeSet<_>) = accepted.iter().copied().partition(shows);
+        // Most are in code that the linker has left out, which one build shows for all.
+        if hidden.len() > 1 && matches!(self.trial(&hidden)?, Trial::Unchanged) {
+            return Ok(found);
+        }
+        // An inlined function shows only in its callers, which another fix may have changed.
+        for change in hidden {
+            found.extend(matches!(self.trial(&[change].into())?, Trial::Passed(_)).then_some(change));
+        }
+        Ok(found)
     }
 
     fn trial(&mut self, changes: &BTreeSet<usize>) -> Result<Trial<(Built, Pair)>, Failure> {
