@@ -13,14 +13,6 @@ pub(crate) struct Failure {
     pub(crate) why: String,
 }
 
-impl Failure {
-    /// Whether a suspect must wait, because the trial has half of them already.
-    fn excludes(&self, candidate: usize, trial: &Set) -> bool {
-        let taken = self.suspects.keys().filter(|suspect| trial.contains(suspect)).count();
-        self.suspects.contains_key(&candidate) && taken >= (self.suspects.len() / 2).max(1)
-    }
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct Search {
     /// For each fix, its candidates from the best to the worst.
@@ -52,7 +44,7 @@ impl Search {
         loop {
             let (size, mut found) = (trial.len(), BTreeMap::new());
             for candidate in self.pending(&trial, &conflicts) {
-                if self.unexplained.iter().any(|failure| failure.excludes(candidate, &trial)) {
+                if self.must_wait(candidate, &trial) {
                     continue;
                 }
                 trial.insert(candidate);
@@ -104,6 +96,16 @@ impl Search {
             let reasons =
                 options.filter_map(|option| self.refused.get(option)).filter(|why| seen.insert(*why));
             reasons.map(String::as_str).collect::<Vec<_>>().join("; and ")
+        })
+    }
+
+    /// Whether a trial has enough suspects of a candidate's failure: half of those to which it has been narrowed.
+    fn must_wait(&self, candidate: usize, trial: &Set) -> bool {
+        let all = || self.unexplained.iter().map(|failure| &failure.suspects);
+        all().filter(|suspects| suspects.contains_key(&candidate)).any(|suspects| {
+            let narrower = all().filter(|others| others.keys().all(|other| suspects.contains_key(other)));
+            let half = narrower.map(|others| others.len() / 2).min().unwrap_or(0);
+            suspects.keys().filter(|suspect| trial.contains(suspect)).count() >= half.max(1)
         })
     }
 
