@@ -233,7 +233,7 @@ pub(crate) struct ComparisonArgs {
     /// VALUE is null, true, false, a number, a "text", a static field, or a method of the new jar that
     /// computes it from the object. Can be repeated.
     ///
-    /// For Go, which needs `suture build`, it is `zero` or an expression in which `o` is the object.
+    /// For Go, which needs `suture build`, it is `zero`, `old-code`, or an expression in which `o` is the object.
     /// PACKAGE.VARIABLE=first-use lets a new variable get its initial value when it is first used.
     #[arg(long = "value", value_name = "CLASS.FIELD=VALUE", value_parser = field_value)]
     pub(crate) values: Vec<(String, String)>,

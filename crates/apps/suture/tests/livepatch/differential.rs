@@ -149,5 +149,5 @@ fn generated_fixes_keep_the_rule_in_go() {
 
 #[test]
 fn generated_fixes_keep_the_rule_in_java() {
-    check(&jvm::Java::new(), 4);
+    check(&jvm::Java::new(), 2);
 }

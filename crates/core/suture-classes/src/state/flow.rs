@@ -10,7 +10,7 @@ use std::rc::Rc;
 
 use suture_classfile::descriptor::{slots, split};
 use suture_classfile::opcode::{
-    ALOAD, ATHROW, CHECKCAST, GETFIELD, GETSTATIC, GOTO, ILOAD, IRETURN, PUTFIELD, PUTSTATIC, RETURN,
+    ALOAD, ATHROW, CHECKCAST, GETFIELD, GETSTATIC, GOTO, ILOAD, IRETURN, NEW, PUTFIELD, PUTSTATIC, RETURN,
 };
 use suture_classfile::{Code, Instruction};
 
@@ -203,13 +203,16 @@ impl<'c> Flow<'c> {
         found
     }
 
-    /// Whether each call assigns a field before it gets to `place`, so that it reads no earlier value there.
+    /// Whether each call makes the object or assigns the field before it gets to `place`, so that it reads no earlier value there.
     pub(super) fn has_assigned(&self, place: usize, field: &suture_classfile::Member) -> bool {
-        (0..place).any(|at| {
-            matches!(&self.instructions[at], Instruction::Member(PUTFIELD, set) if set == field)
-                && self.operand(at, 0) == self.operand(place, 0)
-                && self.branches.iter().all(|(_, places)| !places.contains(&at))
-        })
+        let objects = self.operand(place, 0);
+        let is_new = |node: &usize| matches!(self.instructions.get(*node), Some(Instruction::Type(NEW, _)));
+        !objects.is_empty() && objects.iter().all(is_new)
+            || (0..place).any(|at| {
+                matches!(&self.instructions[at], Instruction::Member(PUTFIELD, set) if set == field)
+                    && self.operand(at, 0) == objects
+                    && self.branches.iter().all(|(_, places)| !places.contains(&at))
+            })
     }
 
     /// Whether the last operand of an instruction depends on no parameter, and not on `this`.
