@@ -99,9 +99,9 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
     };
     coroutines::check(&versions, &mut findings);
-    let removed = removed::check(&versions, &mut findings);
+    removed::check(&versions, &mut findings);
     linkage::check([&old_jar, &new_jar], &versions, &mut findings);
-    let results = state::check(&versions, &plan.starts, &removed, &mut findings);
+    let results = state::check(&versions, &plan.starts, &mut findings);
     let mut lowered = lower::lower(&plan, &mut findings);
     stacking::cover_bases(&versions, &builds[0], &mut lowered, &mut findings);
     let mut report = report::describe(&versions, &lowered, &mut findings);

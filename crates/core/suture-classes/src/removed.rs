@@ -4,7 +4,6 @@ use std::cell::LazyCell;
 use std::collections::HashSet;
 
 use suture_classfile::access::{FINAL, PUBLIC, STATIC, SYNTHETIC};
-use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{GETFIELD, GETSTATIC, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Class, Field, Instruction, Method, Value, shown};
 use suture_delta::RefusalCode::{InitialiserChanged, TypeLayoutChanged, VtableChanged};
@@ -20,9 +19,7 @@ use crate::versions::{Found, Versions};
 const REMOVED: &str = "the fix removes it, but reflection and other jars would still reach it";
 const NARROWED: &str = "it is no longer public, but reflection and other jars would still reach it";
 
-/// Returns the public helpers that the fix removes together with their calls. A JVM is not protected if another jar calls one.
-pub(crate) fn check<'v>(versions: &'v Versions<'_>, findings: &mut Findings<'_>) -> Vec<[&'v str; 3]> {
-    let mut helpers = Vec::new();
+pub(crate) fn check(versions: &Versions<'_>, findings: &mut Findings<'_>) {
     versions.old.values().for_each(|class| lost_lambdas(versions, class, findings));
     let users =
         || versions.old.values().flat_map(|class| names::uses_in(class).map(move |(_, used)| (class, used)));
@@ -39,17 +36,13 @@ pub(crate) fn check<'v>(versions: &'v Versions<'_>, findings: &mut Findings<'_>)
         if is_numbered_class(&class.name) || class.methods.iter().all(|method| method.code.is_none()) {
             continue;
         }
-        if class.file.access & PUBLIC != 0 && can_be_made_by_name(class)
+        if class.file.access & PUBLIC != 0
             || !used.contains(&class.name)
             || class.interfaces.iter().any(|name| name == "java/io/Serializable")
         {
             findings.refuse_or_leave(VtableChanged, Some(class), &symbol, REMOVED);
         } else {
             findings.expose_if(vec![Fact::Objects(shown(&class.name))], &symbol, "is removed by the fix");
-            let public = class.methods.iter().filter(|_| {
-                class.file.access & PUBLIC != 0 && !findings.options.ignored_symbols.contains(&symbol)
-            });
-            helpers.extend(public.map(|method| [&*class.name, &method.name, &method.descriptor]));
         }
     }
     for (old, new) in versions.changed_pairs() {
@@ -83,42 +76,11 @@ pub(crate) fn check<'v>(versions: &'v Versions<'_>, findings: &mut Findings<'_>)
                 None if (is_public || is_looked_up()) && !is_inherited() && !is_superseded() => REMOVED,
                 _ => continue,
             };
-            // Frameworks look for the methods of objects, and for static factories.
-            let is_helper = access & STATIC != 0
-                && name != "main"
-                && !descriptor.ends_with(&format!(")L{};", old.name))
-                && !is_looked_up()
-                && users().any(|(_, used)| {
-                    used.owner == old.name && used.name == *name && used.descriptor == *descriptor
-                });
-            if is_helper {
-                helpers.push([&*old.name, name, descriptor]);
-            } else {
-                findings.refuse_or_leave(VtableChanged, Some(new), &names::member(&old.name, name), message);
-            }
+            findings.refuse_or_leave(VtableChanged, Some(new), &names::member(&old.name, name), message);
         }
         lost_fields(versions, old, new, findings);
         renumbered(old, new, findings);
     }
-    helpers
-}
-
-/// Whether a plugin loader or a deserializer could use a class: by an annotation, a static method, or a constructor that takes plain data.
-fn can_be_made_by_name(class: &Class) -> bool {
-    let is_entry = |method: &Method| {
-        let is_data = |parameter: &&str| {
-            !parameter.contains('/')
-                || ["Ljava/lang/", "Ljava/util/", "Ljava/net/UR", "Ljava/io/File;"]
-                    .iter()
-                    .any(|start| parameter.contains(start))
-        };
-        !method.annotations.is_empty()
-            || method.access & (PUBLIC | STATIC) == PUBLIC | STATIC
-            || method.name == CONSTRUCTOR && split(&method.descriptor).0.iter().all(is_data)
-    };
-    !class.annotations.is_empty()
-        || class.parent.as_deref() != Some(names::OBJECT)
-        || class.methods.iter().any(is_entry)
 }
 
 /// A lambda or an anonymous object keeps its old code if the new jar has no partner for it.

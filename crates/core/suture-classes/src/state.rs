@@ -31,18 +31,13 @@ use crate::names::{self, INITIALISER};
 use crate::versions::Versions;
 
 /// Returns the section [`SECTION`].
-pub(crate) fn check(
-    versions: &Versions<'_>,
-    starts: &Starts,
-    removed: &[[&str; 3]],
-    findings: &mut Findings<'_>,
-) -> Vec<u8> {
+pub(crate) fn check(versions: &Versions<'_>, starts: &Starts, findings: &mut Findings<'_>) -> Vec<u8> {
     let program = Program::of(versions);
     new_fields::check(&Analysis::new(&program), starts, findings);
     counts::check(&program, findings);
     let mut analysis = Analysis::new(&program);
     let search = results::check(&mut analysis, findings);
-    callers::section(&analysis, &search, removed, findings)
+    callers::section(&analysis, &search, findings)
 }
 
 /// Whether the objects of a type may have content that changes.

@@ -22,28 +22,11 @@ pub(crate) const SECTION: &str = "old/results";
 /// Ends each word of the section. No name in a class file has it.
 const END: char = '\0';
 
-/// Stands in place of the distance of a method that the fix removes.
-const REMOVED: &str = "removed";
-
-/// The section with the methods whose changed results other jars can get, and the `removed` ones.
+/// The section with the methods whose changed results other jars can get.
 ///
 /// Each has seven words: a class by which it can be called, its name and descriptor, the same of the changed method, and their distance.
-pub(super) fn section(
-    analysis: &Analysis<'_, '_>,
-    search: &Search<'_>,
-    removed: &[Id<'_>],
-    findings: &Findings<'_>,
-) -> Vec<u8> {
-    let mut all = entries(analysis, search, findings, false);
-    for &method @ [class, name, descriptor] in removed {
-        if !findings.options.ignored_symbols.contains(&names::member(class, name)) {
-            let owners = analysis.program.versions.old.keys().filter(|owner| {
-                analysis.program.resolve(Side::Old, [owner, name, descriptor]) == Some(method)
-            });
-            all.extend(owners.map(|owner| entry([owner, name, descriptor], method, REMOVED)));
-        }
-    }
-    String::from_iter(all).into_bytes()
+pub(super) fn section(analysis: &Analysis<'_, '_>, search: &Search<'_>, findings: &Findings<'_>) -> Vec<u8> {
+    String::from_iter(entries(analysis, search, findings, false)).into_bytes()
 }
 
 fn entry(method: Id<'_>, cause: Id<'_>, depth: &str) -> String {
@@ -96,7 +79,6 @@ fn entries(
 pub struct ChangedResults<'d> {
     /// Each with its cause, and their distance.
     methods: Vec<(Id<'d>, Id<'d>, usize)>,
-    removed: BTreeSet<Id<'d>>,
     own: Contents,
     /// The names of the classes, and those of the methods, as in class files.
     texts: [BTreeSet<Vec<u8>>; 2],
@@ -126,14 +108,7 @@ impl<'d> ChangedResults<'d> {
         let methods: Vec<(Id<'d>, Id<'d>, usize)> = words.as_chunks().0.iter().map(method).collect();
         let bytes = |text: &str| text.chars().map(|byte| byte as u8).collect();
         let texts = [0, 1].map(|part| methods.iter().map(|(method, ..)| bytes(method[part])).collect());
-        let removed = words
-            .as_chunks::<7>()
-            .0
-            .iter()
-            .filter(|words| words[6] == REMOVED)
-            .map(|words| method(words).0)
-            .collect();
-        Self { methods, removed, own: Contents::of(delta), texts }
+        Self { methods, own: Contents::of(delta), texts }
     }
 
     /// Whether a class is not of the delta's own jar.
@@ -171,14 +146,6 @@ impl<'d> ChangedResults<'d> {
             findings.refuse_if(vec![Fact::Objects(shown(class))], &names::member(class, name), why);
         }
         results::describe(&program, &search, &mut findings);
-        for class in versions.new.values() {
-            for (_, used) in names::uses_in(class)
-                .filter(|(_, used)| self.removed.contains(&[&*used.owner, &used.name, &used.descriptor]))
-            {
-                let why = format!("is removed by the fix, but {} still calls it", names::class(&class.name));
-                findings.expose_if(Vec::new(), &names::member(&used.owner, &used.name), &why);
-            }
-        }
         (findings.take_conditions(), entries(&analysis, &search, &findings, true))
     }
 }

@@ -21,9 +21,7 @@ public class Main {
     }
 }
 class Settings { final int limit = Defaults.limit(); }
-class Defaults { static int limit() { return lib.Limits.usual() + 1; } static int old() { return «lib.Tools.raw()|0»; } }
-// lib/Tools
-public class Tools { «public static int raw() { return 1; }|» static int get() { return «raw()|2»; } }
+class Defaults { static int limit() { return lib.Limits.usual() + 1; } }
 // lib/Limits
 public class Limits { public static int usual() { return «9|5»; } }
 // lib/Gate
@@ -90,9 +88,6 @@ fn a_merged_jar_takes_the_delta_of_a_library_and_its_results_are_traced() {
     assert!(old_code.contains("app.Settings.limit"), "{old_code}");
     target.ask("forget");
     assert!(target.is_protected());
-    choose(&pair, "Tools");
-    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
-    assert!(pair.ps(&target).to_string().contains("app.Defaults still calls it"));
     // The changed class is the same, but the library is another version.
     run(Command::new("zip").args(["-qd", "app.old.jar", "lib/Unused.class"]).current_dir(pair.directory()));
     let other = start(INSTALLED, &pair.directory().join("app.old.jar"), &[]);
