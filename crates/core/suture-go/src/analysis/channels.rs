@@ -69,9 +69,9 @@ impl<'p> Analysis<'p, '_> {
                 .collect::<Vec<_>>()
         };
         self.targets(sender).any(|id| names::sends(self.name(id))) && {
-            let received = channels(receiver, names::receives);
+            let incoming = channels(receiver, names::receives);
             channels(sender, names::sends).iter().any(|(ours, element)| {
-                received.iter().any(|(theirs, kind)| {
+                incoming.iter().any(|(theirs, kind)| {
                     kind == element && ours.holder.zip(theirs.holder).is_none_or(|(one, other)| one == other)
                 })
             })

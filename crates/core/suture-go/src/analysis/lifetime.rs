@@ -236,7 +236,7 @@ impl<'a, 'd> Search<'a, 'd> {
                 && names::is_push(self.analysis.name(context.function))
                 && body.enqueues(at) =>
             {
-                self.keep_if_early(context, at)
+                self.keep_if_early(context, at);
             }
             (_, Some((base, _))) => self.add(context, Lead::Behind(at, base)),
             _ => {}

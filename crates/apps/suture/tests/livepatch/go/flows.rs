@@ -316,7 +316,7 @@ fn new_code_must_not_lower_a_count_that_old_code_has_not_raised() {
 }
 
 /// Only the closure of `passed` ends with the call that takes it.
-const CALLBACKS: &str = r#"package main
+const CALLBACKS: &str = r"package main
 type box struct{ n int; f func() int }
 var kept func() int
 var queue = make(chan func() int, 1)
@@ -335,7 +335,7 @@ func boxed() { println(«1|2»); wrap(func() int { return «1|2» }) }
 func sent() { println(«1|2»); send(func() int { return «1|2» }) }
 func indirect() { println(«1|2»); setter(func() int { return «1|2» }) }
 func main() { for { passed(); stored(); returned(); boxed(); sent(); indirect() } }
-"#;
+";
 
 #[test]
 fn a_closure_may_change_with_its_maker_if_it_is_only_passed_down() {

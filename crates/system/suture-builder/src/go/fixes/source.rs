@@ -104,7 +104,10 @@ mod tests {
                 "package p; func A() {{}}\n// {value}\nfunc (t *T) B() {{\n\t{value}\n}}\nvar (\n\tc = {value}\n)\n"
             )
         };
-        assert_eq!(Vec::from_iter(changed_declarations(&text(1), &text(2)).into_keys()), ["B", "c", "init"]);
+        assert_eq!(
+            changed_declarations(&text(1), &text(2)).into_keys().collect::<Vec<_>>(),
+            ["B", "c", "init"]
+        );
     }
 
     #[test]
