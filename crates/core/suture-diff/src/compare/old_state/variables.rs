@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{ConditionCode, Instruction};
+use iced_x86::{ConditionCode, Instruction, Register};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::arguments::{Escape, stored_by_call};
@@ -147,10 +147,16 @@ pub(super) fn moved(program: &Program<'_, '_>, table: EntityId) -> Option<Refusa
     let user = program.index().users(table).find(|user| {
         program.values(*user).calls.iter().any(|(site, call)| {
             let mut numbers = (0..call.arguments.len()).filter(|number| is_element(&call.arguments[*number]));
+            // A call through the table leaves its address in some register.
+            let dispatches = program.graph(*user).code[*site].memory_index() != Register::None
+                && call
+                    .pointer
+                    .iter()
+                    .any(|source| matches!(source, Source::Content((id, _)) if *id == table));
             numbers.any(|number| {
                 let pointers = stored_by_call(program, *user, *site, number, 0);
                 pointers.iter().any(|pointer| !matches!(pointer, Source::Frame(_)))
-                    || Escape::new(program).of_argument(*user, *site, number, 0)
+                    || !dispatches && Escape::new(program).of_argument(*user, *site, number, 0)
             })
         })
     })?;
