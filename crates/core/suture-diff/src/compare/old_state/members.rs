@@ -118,7 +118,9 @@ fn factors(version: Version<'_, '_>) -> BTreeMap<Location, u64> {
     let (all, mut found) = (multipliers(version), BTreeMap::new());
     for store in &values.stores {
         let Some(location) = location(version, &graph.code[store.site]) else { continue };
-        let own = all.iter().rfind(|factor| store.value.contains(&Source::Number(**factor)));
+        // A wider constant belongs to a division or to cryptography, and converts no unit.
+        let own =
+            all.range(..=u64::from(u32::MAX)).rfind(|factor| store.value.contains(&Source::Number(**factor)));
         let largest = found.entry(location).or_insert(1);
         *largest = own.copied().unwrap_or(1).max(*largest);
     }
