@@ -81,7 +81,9 @@ fn new_code_that_would_misread_live_objects_is_refused() {
     ] {
         assert_eq!(codes(&pair(kind).try_diff(&[])), [refusal], "{kind}");
     }
-    for (kind, exit, answer) in [("FLAG", 6, "50"), ("CLAMP", 0, "42"), ("STATUS", 0, "200")] {
+    for (kind, exit, answer) in
+        [("FLAG", 6, "50"), ("CLAMP", 0, "42"), ("STATUS", 0, "200"), ("MODULAR", 0, "0")]
+    {
         let pair = pair(kind);
         pair.diff();
         let mut target = pair.start();
@@ -221,4 +223,39 @@ fn new_code_never_gives_back_what_old_code_has_not_taken() {
         assert_eq!(codes(&pair(kind).try_diff(&[])), ["never-returns begin"], "{kind}");
     }
     assert_eq!(pair("WITHIN").diff()["already_run"], Value::Null);
+    let rust = Pair::build_rust("rust/balance.rs", "-O -C codegen-units=1").try_diff(&[]);
+    assert!(rust.json["refusals"].to_string().contains("a count that is held"), "{rust:?}");
+}
+
+#[test]
+fn hooks_must_convert_the_affected_state_in_both_directions() {
+    let pair = |source, kind, [apply, revert]: [&str; 2]| {
+        Pair::build(source, &format!("gcc -O2 -D{kind} -DAPPLY={apply} -DREVERT={revert}"))
+    };
+    let unit = ["session->limit*=1000", "session->limit/=1000"];
+    for (source, kind, [apply, revert]) in [
+        ("c/balance.c", "REFERENCE", ["get(peer)", "put(peer)"]),
+        ("c/misread.c", "UNIT", unit),
+        ("c/misread.c", "ROLES", ["session->role^=3"; 2]),
+        ("c/misread.c", "HASH", ["table[39]=table[5]", "table[5]=table[39]"]),
+    ] {
+        for hooks in [["unrelated++"; 2], [apply, "unrelated++"]] {
+            assert_eq!(pair(source, kind, hooks).try_diff(&[]).exit, Some(3), "{kind} {hooks:?}");
+        }
+        pair(source, kind, [apply, revert]).diff();
+    }
+    pair("c/balance.c", "CONNECTIONS", ["connections=1", ""]).diff();
+    let pair = pair("c/misread.c", "UNIT", unit);
+    pair.diff();
+    let mut target = pair.start();
+    for verb in ["apply", "revert"] {
+        assert_eq!(target.ask(""), "1");
+        assert_eq!(pair.operate(&[verb], &target, &LONG).exit, Some(0));
+    }
+    assert_eq!(target.ask(""), "1");
+}
+
+#[test]
+fn names_stand_in_for_the_code_of_other_libraries() {
+    lists_the_stale(&Pair::build("c/foreign_calls.c", "gcc -O2"), 2);
 }

@@ -22,6 +22,7 @@ mod methods;
 mod outputs;
 mod phases;
 mod program;
+mod repairs;
 mod results;
 mod tracer;
 mod values;
@@ -32,7 +33,6 @@ use std::collections::BTreeSet;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::AlreadyRun;
 
-use super::emission::hook;
 use super::never_returns::Lasting;
 use super::stale_pointers::is_reordered;
 use crate::equivalence::{Changed, Same};
@@ -42,6 +42,7 @@ use crate::{data, names};
 use outputs::Version;
 use phases::Phases;
 use program::Program;
+use repairs::{Hooks, may_repair};
 use results::{Change, Stale};
 
 /// Why an unchanged function is replaced.
@@ -73,10 +74,8 @@ pub(super) fn compare(
     };
     let edits: Vec<_> =
         changed.iter().filter(|(.., why)| *why != super::transient::OWNS).map(versions).collect();
-    // Before the switch, a call of a changed function runs its old code, and repairs nothing.
-    let prepared =
-        reached_by(same, &new, "suture_pre_apply", &|id| changed.iter().all(|(_, after, _)| *after != id));
-    let hooked = &prepared | &reached_by(same, &new, "suture_post_apply", &|_| true);
+    let hooks = Hooks::of(same, &new, changed);
+    let hooked = &hooks.applied;
     let touched: BTreeSet<_> = hooked.iter().filter_map(|id| to_old(*id)).collect();
     let is_repaired = |id: EntityId, Stale { variables, .. }: &Stale| {
         let is_added =
@@ -85,7 +84,8 @@ pub(super) fn compare(
         touched.contains(&id)
             || !hooked.is_empty() && same.pairs.new_of(id).is_some_and(sets_added)
             || !variables.is_disjoint(&touched)
-            || variables.is_empty() && touched.iter().any(|id| old.is_variable(*id))
+            || variables.is_empty()
+                && edits.iter().any(|edit| edit.old.function == id && may_repair(hooked, edit.new))
     };
     let functions =
         edits.iter().map(|edit| (edit.old.function, edit.stale(!options.compatible_types.is_empty())));
@@ -99,15 +99,10 @@ pub(super) fn compare(
         }));
         found.already_run.extend(stale.map(|stale| AlreadyRun { function: old.name(id), why: stale.why }));
     }
-    if hooked.is_empty() {
-        found.refusals.extend(
-            edits
-                .iter()
-                .filter_map(hashes::check)
-                .chain(members::renumbered(&edits))
-                .chain(members::rescaled(&edits)),
-        );
-    }
+    let unconverted = || edits.iter().filter(|edit| !hooks.convert(edit));
+    found.refusals.extend(unconverted().filter_map(hashes::check));
+    found.refusals.extend(unconverted().find_map(|writer| members::renumbered(writer, &edits)));
+    found.refusals.extend(unconverted().find_map(|writer| members::rescaled(writer, &edits)));
     let moved = overwritten.iter().filter(|pair| !old.is_variable(pair.0) && is_reordered(same, **pair));
     found.refusals.extend(moved.filter_map(|(id, _)| variables::moved(&old, *id)));
     let suspending = coroutines::suspending(&old);
@@ -117,12 +112,13 @@ pub(super) fn compare(
             why: "may be suspended in a coroutine, which resumes in the old code".to_owned(),
         },
     ));
-    found.refusals.extend(new_variables(same, &old, &new, &prepared, options));
-    for id in variables::renumbered(&edits).difference(&touched) {
+    found.refusals.extend(new_variables(same, &old, &new, &hooks.prepared, options));
+    let converted = hooked.intersection(&hooks.reverted).filter_map(|id| to_old(*id)).collect();
+    for id in variables::renumbered(&edits).difference(&converted) {
         let entity = same.old.entity(*id);
         let message = "new code stores other numbers in it and tests it for other numbers, so its live value would change its meaning";
         let help = format!(
-            "keep the old numbers, or convert it in a suture_pre_apply hook, or say --data {}=keep if its value stays right",
+            "keep the old numbers, or convert it in hooks for apply and revert, or say --data {}=keep if its value stays right",
             entity.name
         );
         if decision(options, entity).is_none() {
@@ -130,7 +126,7 @@ pub(super) fn compare(
         }
     }
     let lasting = Lasting::new(same.old);
-    match coupled::callers(&old, &edits, &|id| lasting.why(id).is_some(), !prepared.is_empty()) {
+    match coupled::callers(&old, &edits, &|id| lasting.why(id).is_some(), &hooks) {
         Ok(callers) => {
             changed.extend(callers.into_iter().filter_map(|id| Some((id, same.pairs.new_of(id)?, BETWEEN))));
         }
@@ -139,16 +135,6 @@ pub(super) fn compare(
     changed.sort_by_key(|(_, id, _)| *id);
     changed.dedup_by_key(|(_, id, _)| *id);
     found
-}
-
-/// The functions and objects of the new build that a hook refers to, directly or through those that `passes` accepts.
-fn reached_by(
-    same: &Same<'_, '_, '_>,
-    new: &Program<'_, '_>,
-    name: &str,
-    passes: &dyn Fn(EntityId) -> bool,
-) -> BTreeSet<EntityId> {
-    hook(same, name).map(|hook| new.index().below_where(vec![hook], passes)).unwrap_or_default()
 }
 
 /// New code may run before a `suture_post_apply` hook does, so only what is `prepared` earlier has a value.

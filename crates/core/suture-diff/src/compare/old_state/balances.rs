@@ -10,6 +10,7 @@ use iced_x86::{Instruction, Mnemonic, OpKind, Register};
 use super::graph::{Graph, Site};
 use super::members::{Location, location};
 use super::outputs::Version;
+use super::repairs::{Hooks, may_repair};
 use super::results::Change;
 use crate::names;
 
@@ -43,11 +44,7 @@ pub(super) struct Balance {
 }
 
 impl Balance {
-    pub(super) fn of(change: &Change<'_, '_>) -> Self {
-        // In Rust, a count or a lock that outlives a call is held by a value, whose type would change.
-        if names::is_rust(change.old.program.side.entity(change.old.function).name) {
-            return Self::default();
-        }
+    pub(super) fn of(change: &Change<'_, '_>, hooks: &Hooks) -> Self {
         let versions = [change.old, change.new];
         let [before, after] = versions.map(directions);
         let direction = |all: &BTreeMap<Word, i32>, count| all.get(count).copied().unwrap_or(0);
@@ -55,9 +52,18 @@ impl Balance {
             .keys()
             .chain(after.keys())
             .map(|count| (*count, direction(&after, count) - direction(&before, count)));
-        let [[took, wrote], [takes, writes]] = versions.map(words);
+        // In Rust, a reference or a lock that outlives a call is held by a value, whose type would change.
+        let is_rust = names::is_rust(change.old.program.side.entity(change.old.function).name);
+        let is_own = |id| !is_of_rust_runtime(&versions[0].program.name(id));
+        let is_open = |count: &Word| match count.location.0 {
+            // Old code never sees it, so a revert needs no correction.
+            Some(id) if count.is_new => !hooks.prepared.contains(&id),
+            variable if is_rust && !variable.is_some_and(is_own) => false,
+            _ => ![&hooks.prepared, &hooks.reverted].iter().all(|reached| may_repair(reached, change.new)),
+        };
+        let [[took, wrote], [takes, writes]] = if is_rust { Default::default() } else { versions.map(words) };
         Self {
-            counts: counts.filter(|(_, change)| *change != 0).collect(),
+            counts: counts.filter(|(count, change)| *change != 0 && is_open(count)).collect(),
             acquired: &took ^ &takes,
             released: &wrote ^ &writes,
         }
@@ -76,6 +82,11 @@ impl Balance {
         };
         self.acquired.iter().any(|word| other.released.iter().any(|other| is_near(word, other)))
     }
+}
+
+/// Such variables count panics and threads, in code that is inlined into the program's functions.
+fn is_of_rust_runtime(variable: &str) -> bool {
+    ["std::", "core::", "alloc::"].iter().any(|start| variable.starts_with(start))
 }
 
 /// The counts that a function only raises (1) or only lowers (-1). One that it raises and lowers has 0.

@@ -10,6 +10,7 @@ use super::graph::{Graph, Site};
 use super::library;
 use super::outputs::{Constant, Version};
 use super::program::{Program, Wait};
+use super::repairs::Hooks;
 use super::results::Change;
 use super::values::{Source, Store, THREAD};
 use crate::dataflow::writes;
@@ -139,13 +140,11 @@ fn member(Version { program, function, .. }: Version<'_, '_>, store: &Store) -> 
 }
 
 /// The callers to wait for, in the old build. Fails if a lock changes and no caller can be waited for.
-///
-/// `is_repaired` says that a hook brings the counts up to date.
 pub(super) fn callers(
     program: &Program<'_, '_>,
     changes: &[Change<'_, '_>],
     lasts: &dyn Fn(EntityId) -> bool,
-    is_repaired: bool,
+    hooks: &Hooks,
 ) -> Result<BTreeSet<EntityId>, Refusal> {
     let words = changes.iter().flat_map(|change| [change.old, change.new]).flat_map(lock_words);
     let spinlocks = words.filter_map(|(word, takes)| takes.then_some(word)).collect();
@@ -156,7 +155,7 @@ pub(super) fn callers(
     let of = |version| Duties::of(version, &spinlocks, has_member_lock);
     let duties: Vec<_> = changes
         .iter()
-        .map(|change| (change.old.function, of(change.old), of(change.new), Balance::of(change)))
+        .map(|change| (change.old.function, of(change.old), of(change.new), Balance::of(change, hooks)))
         .collect();
     let (index, mut found) = (program.index(), BTreeSet::new());
     for (first, first_was, first_is, first_balance) in &duties {
@@ -166,7 +165,7 @@ pub(super) fn callers(
         {
             if first_was.locks != first_is.locks && second_was.locks != second_is.locks
                 || first_balance.takes_lock_of(second_balance)
-                || !is_repaired && first_balance.raises_count_of(second_balance)
+                || first_balance.raises_count_of(second_balance)
             {
                 let [a, b] = [first, second].map(|function| index.above(vec![*function], &|_| true));
                 let leads = |caller, to: &BTreeSet<EntityId>, not: &BTreeSet<EntityId>| {
@@ -240,6 +239,6 @@ fn held_lock(program: &Program<'_, '_>, function: EntityId) -> Refusal {
         RefusalCode::NeverReturns,
         program.side.entity(function),
         "it changes a lock or a count that is held between two calls, and the switch can't wait for their caller to return",
-        "take and release it within one function, or correct the count in a suture_pre_apply hook, or restart with the new build",
+        "take and release it within one function, or correct the count in suture_pre_apply and in a hook for the revert, or restart with the new build",
     )
 }

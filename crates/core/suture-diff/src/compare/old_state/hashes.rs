@@ -27,7 +27,7 @@ pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
             RefusalCode::TypeLayoutChanged,
             change.old.program.side.entity(change.old.function),
             "it computes other hashes, so new code would not find the entries of live tables",
-            "rebuild the tables in a hook, or restart with the new build",
+            "rebuild the tables in hooks for apply and revert, or restart with the new build",
         )
     })
 }

@@ -78,24 +78,19 @@ fn added_callees<'a, 'd>(change: &Change<'a, 'd>) -> impl Iterator<Item = Versio
 
 /// Refuses a member or a variable that gets another unit: its writer multiplies by another factor, and its reader
 /// changes its numbers by that factor.
-pub(super) fn rescaled(changes: &[Change<'_, '_>]) -> Option<Refusal> {
-    let (writer, reader) = changes.iter().find_map(|writer| {
-        let (before, after) = (factors(writer.old), factors(writer.new));
-        let ratios = after.iter().filter_map(|(location, is)| Some((location, *before.get(location)?, *is)));
-        let reader = ratios.filter(|(_, was, is)| was != is).find_map(|(location, was, is)| {
-            changes.iter().filter(|reader| reader.old.function != writer.old.function).find(|reader| {
-                let [old, new] = [reader.old, reader.new].map(immediates);
-                let is_scaled = |number: &u64| {
-                    new.difference(&old).any(|now| now.checked_mul(was) == number.checked_mul(is))
-                };
-                [reader.old, reader.new]
-                    .into_iter()
-                    .all(|version| reads(version).iter().any(|read| read.location == *location))
-                    && (old.difference(&new).any(is_scaled)
-                        || multipliers(reader.old) != multipliers(reader.new))
-            })
-        })?;
-        Some((writer, reader))
+pub(super) fn rescaled(writer: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> Option<Refusal> {
+    let (before, after) = (factors(writer.old), factors(writer.new));
+    let ratios = after.iter().filter_map(|(location, is)| Some((location, *before.get(location)?, *is)));
+    let reader = ratios.filter(|(_, was, is)| was != is).find_map(|(location, was, is)| {
+        changes.iter().filter(|reader| reader.old.function != writer.old.function).find(|reader| {
+            let [old, new] = [reader.old, reader.new].map(immediates);
+            let is_scaled =
+                |number: &u64| new.difference(&old).any(|now| now.checked_mul(was) == number.checked_mul(is));
+            [reader.old, reader.new]
+                .into_iter()
+                .all(|version| reads(version).iter().any(|read| read.location == *location))
+                && (old.difference(&new).any(is_scaled) || multipliers(reader.old) != multipliers(reader.new))
+        })
     })?;
     let program = writer.old.program;
     let message = format!(
@@ -103,7 +98,7 @@ pub(super) fn rescaled(changes: &[Change<'_, '_>]) -> Option<Refusal> {
         program.name(reader.old.function)
     );
     let help =
-        "keep the unit, or convert live values in a suture_pre_apply hook, or restart with the new build";
+        "keep the unit, or convert live values in hooks for apply and revert, or restart with the new build";
     Some(data::refusal(
         RefusalCode::TypeLayoutChanged,
         program.side.entity(writer.old.function),
@@ -134,23 +129,20 @@ fn immediates(version: Version<'_, '_>) -> BTreeSet<u64> {
 /// Refuses a member in which new code stores other numbers, and for whose old numbers it has other tests.
 ///
 /// Debug information doesn't show macros. It does show all that Rust stores in this way.
-pub(super) fn renumbered(changes: &[Change<'_, '_>]) -> Option<Refusal> {
-    let of_c =
-        || changes.iter().filter(|own| !names::is_rust(own.old.program.side.entity(own.old.function).name));
-    let (writer, reader) = of_c().find_map(|writer| {
-        let lost = replaced(&stored(writer.old), &stored(writer.new));
-        let misreads = |reader: &&Change<'_, '_>| {
-            let (before, after) = (tested(reader.old), tested(reader.new));
-            !lost.is_disjoint(&(&replaced(&before, &after) | &replaced(&after, &before)))
-        };
-        Some((writer, of_c().filter(|_| !lost.is_empty()).find(misreads)?))
+pub(super) fn renumbered(writer: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> Option<Refusal> {
+    let is_c = |own: &&Change<'_, '_>| !names::is_rust(own.old.program.side.entity(own.old.function).name);
+    let lost = is_c(&writer).then(|| replaced(&stored(writer.old), &stored(writer.new)));
+    let lost = lost.filter(|lost| !lost.is_empty())?;
+    let reader = changes.iter().filter(is_c).find(|reader| {
+        let (before, after) = (tested(reader.old), tested(reader.new));
+        !lost.is_disjoint(&(&replaced(&before, &after) | &replaced(&after, &before)))
     })?;
     let program = writer.old.program;
     let message = format!(
         "it stores other numbers in a member, and the new {} would misread those of live objects",
         program.name(reader.old.function)
     );
-    let help = "keep the old numbers, or convert live objects in a suture_pre_apply hook, or restart with the new build";
+    let help = "keep the old numbers, or convert live objects in hooks for apply and revert, or restart with the new build";
     Some(data::refusal(
         RefusalCode::TypeLayoutChanged,
         program.side.entity(writer.old.function),

@@ -163,8 +163,12 @@ impl<'a, 'd> Program<'a, 'd> {
                 }));
             }
         }
-        found.retain(|id| self.side.entity(*id).kind == EntityKind::Function);
+        found.retain(|id| self.is_function(*id));
         found
+    }
+
+    pub(super) fn is_function(&self, id: EntityId) -> bool {
+        self.side.entities.get(id as usize).is_some_and(|entity| entity.kind == EntityKind::Function)
     }
 
     pub(super) fn is_variable(&self, id: EntityId) -> bool {
