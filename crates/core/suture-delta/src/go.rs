@@ -55,9 +55,37 @@ pub struct GoModule<P> {
     /// The changed packages, if the program can load plugins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plugins: Option<Plugins>,
+    /// What it leaves in variables of the old build.
+    #[serde(default, skip_serializing_if = "Stores::is_empty")]
+    pub stores: Stores,
     /// The layout of each type and variable that the new build adds, which later patches must keep. Only a delta has it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub added: BTreeMap<String, String>,
+}
+
+/// The writes of a patch to variables of the old build, or to objects behind them, which no revert undoes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stores {
+    /// For each variable, the digests of the constants that only the new code stores.
+    pub constants: BTreeMap<String, BTreeSet<String>>,
+    /// The variables that hooks may change when the patch is applied.
+    pub by_hooks: BTreeSet<String>,
+}
+
+impl Stores {
+    /// Whether there is none.
+    pub fn is_empty(&self) -> bool {
+        self.constants.is_empty() && self.by_hooks.is_empty()
+    }
+
+    /// The variables with values that the `later` patches neither store too nor replace by a hook.
+    pub fn left_by<'s>(&'s self, later: &'s [&Self]) -> impl Iterator<Item = &'s String> {
+        let is_dropped = |(name, values): &(&String, &BTreeSet<String>)| {
+            !later.iter().filter_map(|own| own.constants.get(*name)).any(|theirs| values.is_subset(theirs))
+        };
+        let written = self.constants.iter().filter(is_dropped).map(|(name, _)| name).chain(&self.by_hooks);
+        written.filter(|name| later.iter().all(|own| !own.by_hooks.contains(*name)))
+    }
 }
 
 /// How to find the plugins that have their own copies of changed code.
@@ -399,6 +427,7 @@ impl<P: Copy> GoModule<P> {
             base_code: self.base_code.iter().map(base_code).collect::<Result<_, _>>()?,
             runner: self.runner.map(runner).transpose()?,
             plugins: self.plugins.clone(),
+            stores: self.stores.clone(),
             added: BTreeMap::new(),
         })
     }

@@ -113,7 +113,7 @@ impl Delta {
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
         if !self.meta.report.already_run.is_empty()
-            || self.meta.kind.go().is_some_and(|go| go.plugins.is_some())
+            || self.meta.kind.go().is_some_and(|go| go.plugins.is_some() || !go.stores.is_empty())
         {
             SCHEMA_OLD_STATE
         } else if self.meta.kind.go().is_some_and(|go| go.runtime.scheduler.is_some()) {

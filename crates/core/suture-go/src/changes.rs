@@ -17,12 +17,13 @@ mod repairs;
 mod shadows;
 mod stacked;
 mod start;
+mod stores;
 mod types;
 mod variables;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use suture_delta::go::{BaseCode, OldCode};
+use suture_delta::go::{BaseCode, OldCode, Stores};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{AlreadyRun, DataChange};
 use suture_diff::{DataAction, Options};
@@ -54,6 +55,7 @@ pub(crate) struct Changes<'p, 'd> {
     /// The functions of the old and of the new build that have to end before a switch to the other.
     pub(crate) awaited: [BTreeMap<Id, Wait>; 2],
     pub(crate) already_run: Vec<AlreadyRun>,
+    pub(crate) stores: Stores,
     pub(crate) data: Vec<DataChange>,
     pub(crate) notes: Vec<String>,
     pub(crate) refusals: Vec<Refusal>,
@@ -118,6 +120,7 @@ impl<'p, 'd> Changes<'p, 'd> {
         add_unrelated(&mut refusals, later.concat());
         let already_run = old_state::find(&edits, &functions, &variables.overwritten);
         let unfinished = old_state::unfinished(&edits, &already_run);
+        let stores = if refusals.is_empty() { stores::find(&edits, start.hooks) } else { Stores::default() };
         drop(edits);
         let waits = [(old, "on"), (new, "off")].into_iter().zip(&awaited).flat_map(|((program, switch), all)| {
             all.iter().map(move |(id, Wait { why, .. })| {
@@ -143,6 +146,7 @@ impl<'p, 'd> Changes<'p, 'd> {
             data: variables.changes,
             awaited,
             already_run: Vec::new(),
+            stores,
             notes,
             refusals,
         };

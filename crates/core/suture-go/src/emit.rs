@@ -179,6 +179,7 @@ impl Emitter<'_, '_> {
             base_code: self.base_code(),
             runner,
             plugins: plugins::describe(self.changes)?,
+            stores: self.changes.stores.clone(),
             added: new.facts.added_to(&old.facts),
         };
         let overwrites = self.changes.overwritten.iter().map(|(before, after)| {

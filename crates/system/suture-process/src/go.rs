@@ -132,7 +132,7 @@ impl TargetProcess {
         self.images.iter().filter(|own| !own.head.switch).map(|own| &own.record).filter(is_former).collect()
     }
 
-    /// The functions of former patches of Go whose results outlast them, and which `record` hasn't judged.
+    /// The functions and variables with results that outlast a former patch of Go, and which `record` hasn't judged.
     ///
     /// A comparison knows only the old build. It has judged a function that it changes too, and its hook is taken to redo an earlier one.
     pub fn results_of_former_patches(&self, record: &Record) -> Vec<AlreadyRun> {
@@ -145,6 +145,7 @@ impl TargetProcess {
             own.go.is_some()
                 && self.images.iter().any(|image| image.record.id == own.id && image.head.ever_on)
         };
+        let later: Vec<_> = active().flat_map(|own| &own.go).map(|go| &go.stores).collect();
         let mut all = BTreeMap::new();
         for former in self.former_patches(record).into_iter().filter(has_run) {
             let hooks = former.hooks;
@@ -153,11 +154,14 @@ impl TargetProcess {
             let left =
                 former.functions.iter().filter(|own| is_left && starts.contains(&Some(own.range.start)));
             let lasting = former.already_run.iter().map(|run| &run.function).filter(|name| !is_judged(name));
-            all.extend(lasting.chain(left.map(|own| &own.name)).map(|name| (name, &former.id)));
+            let variables = former.go.iter().flat_map(|go| go.stores.left_by(&later));
+            all.extend(
+                lasting.chain(left.map(|own| &own.name)).chain(variables).map(|name| (name, &former.id)),
+            );
         }
         let describe = |(name, id): (&String, &String)| AlreadyRun {
             function: name.clone(),
-            why: format!("may have left results of the former patch {id:.12}"),
+            why: format!("may have results of the former patch {id:.12}"),
         };
         all.into_iter().map(describe).collect()
     }

@@ -1,13 +1,15 @@
 //! Names the variable or field that a value is in, where the debug information gives the type of its pointer.
 
+use std::collections::HashSet;
+
 use super::body::Origin;
 use super::{Analysis, passing};
 use crate::arch::{Action, PASSED};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
-/// How many pointers, or how many nested structs, lie between a known type and a field.
-const DEPTH_MAX: usize = 6;
+/// Only damaged debug information nests structs more deeply.
+const NESTING_MAX: usize = 256;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Field<'p> {
@@ -67,7 +69,8 @@ impl<'p> Analysis<'p, '_> {
                 body.origins(at, base?).first().copied()
             }
         };
-        let chain = std::iter::successors(Some(origin), container).take(DEPTH_MAX);
+        let mut seen = HashSet::new();
+        let chain = std::iter::successors(Some(origin), container).take_while(move |own| seen.insert(*own));
         chain.filter_map(move |(origin, place)| {
             let passed = |id, is_result| {
                 let (_, kind) =
@@ -91,16 +94,15 @@ impl<'p> Analysis<'p, '_> {
     }
 
     pub(crate) fn field(&self, function: Id, at: usize) -> Option<Field<'p>> {
-        self.field_within(function, at, DEPTH_MAX)
+        self.field_within(function, at, &mut HashSet::new())
     }
 
-    fn field_within(&self, function: Id, at: usize, depth: usize) -> Option<Field<'p>> {
-        let (body, depth) = (self.body(function), depth.checked_sub(1)?);
+    fn field_within(&self, function: Id, at: usize, seen: &mut HashSet<usize>) -> Option<Field<'p>> {
+        let body = seen.insert(at).then(|| self.body(function))?;
         let (base, mut offset) = body.steps[at].pointer?;
-        let owner =
-            body.origins(at, base).into_iter().find_map(|from| self.pointee(function, from, depth))?;
+        let owner = body.origins(at, base).into_iter().find_map(|from| self.pointee(function, from, seen))?;
         let mut field = Field { owner, name: "", kind: owner };
-        for _ in 0..DEPTH_MAX {
+        for _ in 0..NESTING_MAX {
             // All atomic numbers of one type would otherwise be the same field.
             let is_atomic =
                 field.kind.starts_with("sync/atomic.Int") || field.kind.starts_with("sync/atomic.Uint");
@@ -118,7 +120,7 @@ impl<'p> Analysis<'p, '_> {
     }
 
     /// The type of the object that a value points to.
-    fn pointee(&self, function: Id, (origin, place): Origin, depth: usize) -> Option<&'p str> {
+    fn pointee(&self, function: Id, (origin, place): Origin, seen: &mut HashSet<usize>) -> Option<&'p str> {
         let body = self.body(function);
         let passed = |id, is_result| {
             let mut all = passing::typed(self.program, id, is_result).into_iter();
@@ -135,7 +137,7 @@ impl<'p> Analysis<'p, '_> {
             }
             (Action::Call, Some(callee)) => passed(callee, true),
             (Action::Load, Some(variable)) => self.type_of(variable).strip_prefix('*'),
-            (Action::Load, None) => self.field_within(function, at, depth)?.kind.strip_prefix('*'),
+            (Action::Load, None) => self.field_within(function, at, seen)?.kind.strip_prefix('*'),
             _ => None,
         }
     }

@@ -215,6 +215,17 @@ pub(crate) fn are_alike(old: (&[u8], u64), new: (&[u8], u64), is_address: impl F
     plain(old) == plain(new)
 }
 
+/// The addresses that code may use, each with the number of bytes that it accesses there.
+pub(crate) fn operand_addresses(code: &[u8], address: u64) -> impl Iterator<Item = (u64, u64)> {
+    instructions(code, address).map(|one| match one.op1_kind() {
+        OpKind::Immediate32 | OpKind::Immediate32to64 => (one.immediate32().into(), 0),
+        _ if one.op_kinds().any(|kind| kind == OpKind::Memory) => {
+            (one.memory_displacement64(), one.memory_size().size() as u64)
+        }
+        _ => (0, 0),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,6 +7,8 @@ use suture_builder::{Builds, Order as BuildOrder, Origins, Pair, Record, Release
 use suture_bundle::BundledDelta;
 use suture_bundle::dossier::Origin;
 use suture_delta::format::{self, DeltaId};
+use suture_delta::go::Stores;
+use suture_delta::model::Kind;
 use suture_diff::critical::Marks;
 use suture_diff::{Earlier, Options};
 use suture_text::page::clean;
@@ -75,6 +77,12 @@ pub(super) fn rebuild(
             && is_release(&delta.delta.meta.tool)
         {
             rebuilt.meta.tool.clone_from(&delta.delta.meta.tool);
+            if let Kind::Go(module) = &mut rebuilt.meta.kind
+                && WITHOUT_STORES.iter().any(|release| rebuilt.meta.tool.starts_with(release))
+            {
+                module.stores = Stores::default();
+                rebuilt.meta.schema = rebuilt.lowest_schema();
+            }
         }
         if let Some((rebuilt, replaced)) =
             comparison.delta.as_mut().zip(crate::renewal::replaced(&delta.facts.notes))
@@ -87,6 +95,9 @@ pub(super) fn rebuild(
     }
     Ok(Built { origin, outcomes })
 }
+
+/// The releases whose deltas for Go have no [`Stores`].
+const WITHOUT_STORES: [&str; 3] = ["suture 0.1.", "suture 0.2.", "suture 0.3."];
 
 /// Whether `tool` is `suture X.Y.Z`. Any other text must not end up in a reproduced delta.
 fn is_release(tool: &str) -> bool {

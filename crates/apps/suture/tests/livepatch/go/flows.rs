@@ -115,7 +115,16 @@ func byOutlined(l *limits) { l.set(«10|20») }
 var shared = &limits{}
 var input []byte
 func passingRest(text []byte) []byte { return text[«2|3»:] }
+type huge struct{ buffer [20000]byte; most int }
+var beyond, nested int
+func byHuge(n int) huge { return huge{most: n + «10|20»} }
+func useHuge(n int) { h := byHuge(n); println(); beyond = h.most }
+type link struct{ next *link; save func(int) }
+var chain = &link{}
+func (l *link) install() { l.save = func(n int) { nested = n } }
+func byLongChain(l *link) { l.next.next.next.next.next.next.next.next.save(«1|2») }
 func indirectly(n int) {
+	useHuge(n); chain.install(); byLongChain(chain)
 	outgoing.push(len(passingRest(input)))
 	cached(n); down1(undecided(n)); passingOutlined(shared); byOutlined(shared)
 	outgoing.push(passingQueue(n)); rules.add(byRule(n))
@@ -148,6 +157,7 @@ fn flows(version: &str) {
         "main.byFloat makes values that main.rate keeps",
         "main.byFreeList makes values that main.reuse keeps",
         "main.byHalfRepair has several new values, and the hooks set only some of them",
+        "main.byHuge makes values that main.beyond keeps",
         "main.byInterfaceArgument makes values that main.passed keeps",
         "main.byInterfaceResult makes values that main.returned keeps",
         "main.byLargeArgument makes values that main.argument keeps",
@@ -155,6 +165,7 @@ fn flows(version: &str) {
         "main.byList makes values that main.listed keeps",
         "main.byLocal makes values that main.lent keeps",
         "main.byLocalOfCaller makes values that main.filled keeps",
+        "main.byLongChain makes values that main.nested keeps",
         "main.byOutlined makes values that main.shared keeps",
         "main.byReadingHook makes values that main.third keeps",
         "main.byReflectedCall makes values that main.called keeps",

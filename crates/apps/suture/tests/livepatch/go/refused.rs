@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::{DEBIAN, INSTALLED, changed};
-use crate::support::Ran;
+use super::{DEBIAN, INSTALLED, changed, shell};
+use crate::support::{Ran, finish};
 
 fn built(version: &str, source: &str, options: &str) -> Ran {
     changed(version, source, options).1
@@ -102,4 +102,35 @@ fn the_author_decides_on_initial_values_and_swapped_parameters_make_a_new_functi
     assert_eq!(listed(&ran, "data", &["name", "action"]), ["main.maximum overwrite", "main.name keep"]);
     let functions = ["changed", "new", "removed"].map(|list| listed(&ran, list, &["name"]));
     assert_eq!(functions, [&["main.results", "main.use"][..], &["main.between"], &["main.between"]]);
+}
+
+#[test]
+fn the_data_of_a_prebuilt_c_library_must_not_change() {
+    const LIBRARY: &str = r#"#include <string.h>
+const int limits[] = { 11, 12 }; const char *denied[] = { "alpha", "beta" };
+int check(int n) { return limits[n] * 1.25 + !strstr(denied[n], "gamma"); }
+"#;
+    const PROGRAM: &str = r#"package main
+// #cgo LDFLAGS: -L. -lcheck
+// int check(int);
+import "C"
+func main() { for { println(C.check(0), version()) } }
+"#;
+    let script = r#"mkdir -p a/lib; echo "$LIBRARY" > a/lib/check.c; echo "$PROGRAM" > a/main.go; echo 'module own' > a/go.mod
+        printf 'package main\n//go:noinline\nfunc version() string { return "old" }\n' > a/version.go
+        cp -r a b; sed -i "s/old/newer/; $EDIT" b/version.go b/lib/check.c; diff -ru a b > fix || true
+        exec "$SUTURE" --json build --source a --patch fix --artifact own -o own.delta \
+            --run 'gcc -O2 -c lib/check.c && ar rcs libcheck.a check.o && rm -f own && CGO_ENABLED=1 CC=gcc go build -trimpath'"#;
+    for (edit, symbol) in [
+        ("", ""),
+        ("s/12/13/", "limits"),
+        ("s/beta/zeta/", "denied"),
+        ("s/gamma/delta/", "check"),
+        ("s/25/75/", "check"),
+    ] {
+        let here = tempfile::tempdir().unwrap();
+        let texts = [("LIBRARY", LIBRARY), ("PROGRAM", PROGRAM), ("EDIT", edit)];
+        let ran = finish(shell(here.path(), INSTALLED, script).envs(texts));
+        assert_eq!(listed(&ran, "refusals", &["symbol"]).concat(), symbol, "{edit}: {ran:?}");
+    }
 }

@@ -224,19 +224,19 @@ fn what_a_base_patch_has_added_must_stay_as_it_is() {
     assert_eq!(again.json["refusals"][0]["code"], "no-difference");
 }
 
-/// The second fix takes back the limit and the hook of the first.
+/// The second fix takes back the limit, the hook and one added store of the first.
 const WITHDRAWN: &str = r#"package main
 import ("bufio"; "fmt"; "os"; «|"example.org/own/hook"|»)
-var limit, depth int
+var limit, depth, mode, kept int
 «|func init() { hook.PreApply(deepen) }
 func deepen() error { depth = 5; return nil }|»
 func set() { limit = «10|99|10» }
-func reply() int { return «1|2|3» }
-func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); set() { fmt.Println(reply(), limit, depth) } }
+func reply() int { «|mode = 7; kept = 8;|kept = 8;» return «1|2|3» }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); set() { fmt.Println(reply(), limit, depth+mode+kept) } }
 "#;
 
 #[test]
-fn deep_results_of_a_replaced_patch_leave_the_process_unprotected() {
+fn results_of_a_replaced_patch_leave_the_process_unprotected() {
     let (pair, first) = changed(INSTALLED, WITHDRAWN, "");
     let second = build_side(pair.directory(), INSTALLED, (WITHDRAWN, 2), "-o 2.delta");
     assert_eq!([first.exit, second.exit], [Some(0); 2], "{first:?} {second:?}");
@@ -248,5 +248,5 @@ fn deep_results_of_a_replaced_patch_leave_the_process_unprotected() {
     let all = applied.json["results"][0]["old_code"].as_array().unwrap().iter();
     let lasting: Vec<_> =
         all.filter(|own| own["already_run"].is_string()).map(|own| &own["function"]).collect();
-    assert_eq!(lasting, ["main.deepen", "main.set"]);
+    assert_eq!(lasting, ["main.deepen", "main.depth", "main.limit", "main.mode", "main.set"]);
 }

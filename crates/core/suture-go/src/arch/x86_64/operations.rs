@@ -106,9 +106,9 @@ impl Operation {
     }
 }
 
-/// The words of an object in the frame. Beyond the limit, an object is a buffer.
+/// The words of an object in the frame. Since Go 1.24, a variable beyond the limit is on the heap.
 pub(crate) fn slots(start: u64, len: u64) -> impl Iterator<Item = Place> {
-    const LEN_MAX: u64 = 4096;
+    const LEN_MAX: u64 = 128 << 10;
     (0..len.min(LEN_MAX)).step_by(8).map(move |offset| Place::Slot(start.wrapping_add(offset)))
 }
 
