@@ -87,7 +87,8 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     let (renaming, copied) = renaming(&old, &new, &suffix, &mut findings);
     let versions = Versions::new(old, renaming.apply(&new).map_err(unwritable)?, &library);
     let releases = [&old_jar, &new_jar].map(|jar| jar.maven_record()?.remove("version"));
-    shapes::check(&versions, releases[0].as_deref().zip(releases[1].as_deref()), &mut findings);
+    let initialisers =
+        shapes::check(&versions, releases[0].as_deref().zip(releases[1].as_deref()), &mut findings);
     let plan = Plan {
         versions: &versions,
         options,
@@ -95,6 +96,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         gained: versions.gained(),
         forwarded: forwarding::forwarded(&versions, &mut findings),
         copied,
+        initialisers,
         starts: fields::starts(&versions, &mut findings),
         messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
     };

@@ -1,7 +1,7 @@
 //! Splits a static initialiser into statements, and finds those that only set up added fields.
 
 use suture_change::{DataAction, Options};
-use suture_classfile::access::ENUM;
+use suture_classfile::access::{ENUM, STATIC};
 use suture_classfile::descriptor::{parameter_slots, slots, split};
 use suture_classfile::opcode::{
     ANEWARRAY, CHECKCAST, GETFIELD, GETSTATIC, INVOKESTATIC, NEW, NEWARRAY, PUTFIELD, PUTSTATIC, RETURN,
@@ -9,6 +9,7 @@ use suture_classfile::opcode::{
 use suture_classfile::{Class, Code, Instruction, Member, Type, shown};
 
 use crate::names::{self, INITIALISER};
+use crate::versions::Versions;
 
 const AASTORE: u8 = 83;
 
@@ -64,6 +65,32 @@ fn whole(old: &Class, new: &Class, options: &Options) -> Option<Code> {
     });
     (is_asked_for && !sets_others && code.instructions.pop() == Some(Instruction::Plain(RETURN)))
         .then_some(code)
+}
+
+/// Whether a class that is not yet initialised can get the new initialiser as a whole.
+///
+/// Its values outlast a revert, so the code that reads them must be the same in both jars.
+pub(crate) fn is_replaceable(versions: &Versions<'_>, [old, new]: [&Class; 2], options: &Options) -> bool {
+    let [before, after] = [old, new].map(|class| {
+        let statics = class.fields.iter().filter(|own| own.access & STATIC != 0 && own.constant.is_none());
+        statics.map(|own| (&own.name, &own.descriptor)).collect::<Vec<_>>()
+    });
+    let has_changed_reader = |one: &Class, other: &Class| {
+        let changed = one
+            .methods
+            .iter()
+            .filter(|own| own.name != INITIALISER && other.method(&own.name, &own.descriptor) != Some(own));
+        // A subclass names an inherited field as its own.
+        let mut uses = changed.flat_map(|own| &own.code).flat_map(names::uses);
+        uses.any(|(_, used)| before.contains(&(&used.name, &used.descriptor)))
+    };
+    before == after
+        && old.file.access & ENUM == 0
+        && [old, new].iter().all(|class| class.method(INITIALISER, "()V").is_some())
+        && before.iter().all(|(name, _)| decision(options, &old.name, name).is_none())
+        && !versions
+            .changed_pairs()
+            .any(|(old, new)| has_changed_reader(old, new) || has_changed_reader(new, old))
 }
 
 /// What the author has said about a static field with `--data`.

@@ -18,6 +18,7 @@
 pub mod added;
 mod calls;
 pub mod class_path;
+mod closed_jar;
 mod compare;
 mod contents;
 pub mod copies;
@@ -48,8 +49,9 @@ mod successors;
 mod versions;
 
 pub use calls::calls_changed_code;
+pub use closed_jar::closed_jar_conditions;
 pub use compare::{Input, compare};
 pub use contents::Contents;
-pub use linkage::{closed_jar_conditions, link_conditions};
+pub use linkage::link_conditions;
 pub use state::ChangedResults;
 pub use successors::with_fresh_names;

@@ -10,7 +10,7 @@ use suture_delta::jvm::{Condition, Fact};
 
 use crate::contents::Contents;
 use crate::findings::Findings;
-use crate::jar::{Jar, ReaderAt};
+use crate::jar::Jar;
 use crate::names::{self, CONSTRUCTOR, SUFFIX_START, package};
 use crate::versions::Versions;
 
@@ -231,45 +231,6 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
         }
     }
     all.into_values().collect()
-}
-
-/// The conditions for a jar that its loader has closed: each class that the new calls need, however indirectly, must be loaded.
-pub fn closed_jar_conditions(delta: &Delta, jar: &Jar<impl ReaderAt>) -> Vec<Condition> {
-    let Some(classes) = delta.meta.kind.classes() else { return Vec::new() };
-    let read = |symbol| Class::read(delta.content(symbol)?).ok();
-    let hosts = classes.hosts.iter().map(|host| (read(host.old), host.new));
-    let calls = |method: &Method| -> BTreeSet<_> {
-        method.code.iter().flat_map(names::uses).map(|(_, used)| used.clone()).collect()
-    };
-    let mut pending = Vec::new();
-    for (old, new) in hosts.chain(classes.added.iter().map(|class| (None, class.content))) {
-        for method in read(new).iter().flat_map(|class| &class.methods) {
-            let before = old.as_ref().and_then(|old| old.method(&method.name, &method.descriptor));
-            pending.extend(&calls(method) - &before.map(calls).unwrap_or_default());
-        }
-    }
-    let path = |class: &str| format!("{}.class", shown(class));
-    let (mut files, mut seen, mut needed) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
-    while let Some(used) = pending.pop() {
-        let class = files
-            .entry(used.owner.clone())
-            .or_insert_with(|| Class::read(&jar.read(&path(&used.owner)).ok()?).ok());
-        let Some(class) = class.as_ref().filter(|_| seen.insert(used.clone())) else { continue };
-        if let Some(method) = class.method(&used.name, &used.descriptor) {
-            needed.extend(names::types(method).filter(|name| jar.summary(&path(name)).is_some()).map(shown));
-            pending.extend(calls(method));
-        } else {
-            pending
-                .extend(class.supertypes().map(|above| names::of_class(above, &used.name, &used.descriptor)));
-        }
-    }
-    let condition = |class: String| Condition {
-        function: class.replace('/', "."),
-        why: "is needed by the new code, and its loader has closed the jar".to_owned(),
-        facts: vec![Fact::LacksClass(class)],
-        refuses: true,
-    };
-    needed.into_iter().map(condition).collect()
 }
 
 /// The classes that the JVM loads for the code of a class.

@@ -95,7 +95,10 @@ fn host(
     findings: &mut Findings<'_>,
 ) -> Result<(), Error> {
     let (new, mut file) = (site.class, None);
-    for (index, method) in old.methods.iter().enumerate().filter(|(_, own)| own.name != INITIALISER) {
+    let is_whole = site.plan.initialisers.contains(&old.name);
+    for (index, method) in
+        old.methods.iter().enumerate().filter(|(_, own)| is_whole || own.name != INITIALISER)
+    {
         let Some(before) = &method.code else { continue };
         let after = new.method(&method.name, &method.descriptor).and_then(|own| own.code.clone());
         let (source, why) = match after {

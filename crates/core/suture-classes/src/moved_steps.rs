@@ -3,7 +3,7 @@
 //! A private callee gets a fresh name, which keeps old frames on its old code. Otherwise the switch waits for the callers.
 //! A revert waits too, unless the new caller can call a copy of the new callee, which stays.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use suture_classfile::access::{FINAL, PRIVATE, PROTECTED, PUBLIC, STATIC, SYNCHRONIZED, SYNTHETIC};
 use suture_classfile::opcode::{INVOKEVIRTUAL, MONITORENTER, PUTFIELD, PUTSTATIC};
@@ -17,7 +17,7 @@ use crate::renaming::Renaming;
 use crate::state::is_logging;
 use crate::versions::{Classes, changed_pairs, lineage};
 
-/// Marks a step that so much code has that it counts only between a caller and its direct callee.
+/// Marks a step that so much code has that it counts only between a caller and its direct callee, or if all steps move.
 const COMMON: &str = "common";
 
 type Declared<'c> = (&'c Class, &'c Method);
@@ -58,10 +58,7 @@ pub(crate) fn separate(
     let mut pairs = Vec::new();
     let signs: BTreeSet<_> =
         changed.iter().flat_map(|(_, steps)| steps).map(|(step, count)| (*step, count.signum())).collect();
-    for (_, steps) in &mut changed {
-        steps.retain(|step, count| signs.contains(&(*step, -count.signum())));
-    }
-    changed.retain(|(_, steps)| !steps.is_empty());
+    changed.retain(|(_, steps)| steps.iter().any(|(step, count)| signs.contains(&(*step, -count.signum()))));
     for (caller, outer) in &changed {
         let callees = changed.iter().filter(|(callee, inner)| {
             let moved = outer.iter().filter(|(step, count)| {
@@ -69,6 +66,7 @@ pub(crate) fn separate(
             });
             let depth = moved.map(|(step, _)| if step.0 == COMMON { 1 } else { usize::MAX }).max();
             depth.is_some_and(|depth| calls(old, caller.1, *callee, depth))
+                || is_mirrored(outer, inner) && dispatches_to(old, caller.1, callee.1)
         });
         pairs.extend(callees.map(|(callee, _)| (*caller, *callee)));
     }
@@ -182,9 +180,6 @@ fn count<'c>([side, other]: [&'c Classes; 2], method: &'c Method, sign: i32, ste
 }
 
 fn calls(classes: &Classes, from: &Method, (class, method): Declared<'_>, depth: usize) -> bool {
-    let extends = |one: &str, other: &str| {
-        lineage(one, &|name| classes.get(name).cloned()).iter().any(|above| above.0 == other)
-    };
     let (mut level, mut seen) = (vec![from], BTreeSet::new());
     for _ in 0..depth {
         let used = level.iter().flat_map(|method| &method.code).flat_map(names::uses);
@@ -198,10 +193,44 @@ fn calls(classes: &Classes, from: &Method, (class, method): Declared<'_>, depth:
         let is_found = used.iter().any(|used| {
             used.name == method.name
                 && used.descriptor == method.descriptor
-                && (extends(&class.name, &used.owner) || extends(&used.owner, &class.name))
+                && are_related(classes, &class.name, &used.owner)
         });
         if is_found || level.is_empty() {
             return is_found;
+        }
+    }
+    false
+}
+
+fn are_related(classes: &Classes, one: &str, other: &str) -> bool {
+    let extends =
+        |one, other| lineage(one, &|name| classes.get(name).cloned()).iter().any(|above| above.0 == other);
+    extends(one, other) || extends(other, one)
+}
+
+/// Whether one method gains exactly the steps that another loses.
+fn is_mirrored(one: &Steps<'_>, other: &Steps<'_>) -> bool {
+    one.iter().map(|(step, count)| (step, -count)).eq(other.iter().map(|(step, count)| (step, *count)))
+}
+
+/// Whether calls may lead to a method, also through overrides and inherited methods.
+fn dispatches_to(classes: &Classes, from: &Method, to: &Method) -> bool {
+    let mut unseen = HashMap::<_, Vec<_>>::new();
+    for class in classes.values() {
+        for method in &class.methods {
+            unseen.entry((&method.name, &method.descriptor)).or_default().push((&class.name, method));
+        }
+    }
+    let mut pending = vec![from];
+    while let Some(method) = pending.pop() {
+        if std::ptr::eq(method, to) {
+            return true;
+        }
+        let uses = method.code.iter().flat_map(names::uses).map(|(_, used)| used);
+        for used in uses.filter(|used| used.name != names::CONSTRUCTOR && classes.contains_key(&used.owner)) {
+            let Some(named) = unseen.get_mut(&(&used.name, &used.descriptor)) else { continue };
+            let reached = named.extract_if(.., |(class, _)| are_related(classes, class, &used.owner));
+            pending.extend(reached.map(|(_, method)| method));
         }
     }
     false

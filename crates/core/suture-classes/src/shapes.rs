@@ -19,8 +19,13 @@ use crate::{coroutines, initialiser};
 pub(crate) const BY_REFLECTION: [&str; 5] =
     ["readObject", "writeObject", "readObjectNoData", "readResolve", "writeReplace"];
 
-/// `releases` are the version numbers of the two jars.
-pub(crate) fn check(versions: &Versions<'_>, releases: Option<(&str, &str)>, findings: &mut Findings<'_>) {
+/// `releases` are the version numbers of the two jars. Returns the classes that get their new static initialisers.
+pub(crate) fn check(
+    versions: &Versions<'_>,
+    releases: Option<(&str, &str)>,
+    findings: &mut Findings<'_>,
+) -> BTreeSet<String> {
+    let mut initialisers = BTreeSet::new();
     for (old, new) in versions.pairs().filter(|(old, new)| !std::ptr::eq(*old, *new)) {
         let name = names::class(&old.name);
         if (old.file.access ^ new.file.access) & INTERFACE != 0
@@ -38,30 +43,48 @@ pub(crate) fn check(versions: &Versions<'_>, releases: Option<(&str, &str)>, fin
             .iter()
             .filter(|own| own.name != INITIALISER)
             .for_each(|own| method(versions, old, new, own, findings));
-        if old.method(INITIALISER, "()V") != new.method(INITIALISER, "()V")
-            && initialiser::added_statements(old, new, findings.options).is_none()
-        {
-            let (symbol, message) = (
-                names::member(&old.name, INITIALISER),
-                "it does something else than before, and it has run already",
-            );
-            let fields = initialiser::changed_fields(old, new);
-            let is_ignored = findings.options.ignored_symbols.contains(&symbol);
-            if !is_ignored && releases.is_some_and(|releases| only_names_release(old, new, releases)) {
-                findings.notes.insert(format!("{name} keeps the version number of the old jar"));
-            } else if fields.is_empty() || is_ignored {
-                findings.refuse_or_leave(InitChanged, Some(new), &symbol, message);
-            } else {
-                let help = format!(
-                    "say --data '{name}.FIELD=keep' or '=overwrite' for {}; or else {RESTART}",
-                    fields.join(", ")
-                );
-                findings.refuse(InitChanged, Some(new), &symbol, message, &help);
-            }
+        if is_initialiser_replaced(versions, [old, new], releases, findings) {
+            initialisers.insert(old.name.clone());
         }
     }
     supertypes(versions, findings);
     outside(versions, findings);
+    initialisers
+}
+
+fn is_initialiser_replaced(
+    versions: &Versions<'_>,
+    [old, new]: [&Class; 2],
+    releases: Option<(&str, &str)>,
+    findings: &mut Findings<'_>,
+) -> bool {
+    const MESSAGE: &str = "it does something else than before, and it has run already";
+    if old.method(INITIALISER, "()V") == new.method(INITIALISER, "()V")
+        || initialiser::added_statements(old, new, findings.options).is_some()
+    {
+        return false;
+    }
+    let (name, symbol) = (names::class(&old.name), names::member(&old.name, INITIALISER));
+    let is_ignored = findings.options.ignored_symbols.contains(&symbol);
+    let fields = initialiser::changed_fields(old, new);
+    let remedy = (!fields.is_empty() && !is_ignored)
+        .then(|| format!("say --data '{name}.FIELD=keep' or '=overwrite' for {}", fields.join(", ")));
+    if !is_ignored && releases.is_some_and(|releases| only_names_release(old, new, releases)) {
+        findings.notes.insert(format!("{name} keeps the version number of the old jar"));
+    } else if !is_ignored && initialiser::is_replaceable(versions, [old, new], findings.options) {
+        let remedy = remedy.map(|remedy| format!("; to build for such a JVM, {remedy}")).unwrap_or_default();
+        findings.refuse_unless_unused(
+            &old.name,
+            &symbol,
+            &format!("has changed, and has run already{remedy}"),
+        );
+        return true;
+    } else if let Some(remedy) = remedy {
+        findings.refuse(InitChanged, Some(new), &symbol, MESSAGE, &format!("{remedy}; or else {RESTART}"));
+    } else {
+        findings.refuse_or_leave(InitChanged, Some(new), &symbol, MESSAGE);
+    }
+    false
 }
 
 /// Whether new code in another package names a class, and so needs it to be public.

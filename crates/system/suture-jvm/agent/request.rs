@@ -109,6 +109,7 @@ impl Condition {
         !self.refuses
             || self.facts.is_empty()
             || self.facts.iter().any(|fact| matches!(fact, Fact::Initialised(_) | Fact::Objects(_)))
+                && !self.facts.iter().any(|fact| matches!(fact, Fact::LacksClass(_)))
     }
 
     /// The class and the name of the method, if it is about calls in progress.

@@ -1,6 +1,6 @@
 //! What has been decided about a fix before its classes are rewritten.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use suture_change::Options;
 use suture_classfile::access::{ABSTRACT, FINAL, PRIVATE, STATIC};
@@ -23,6 +23,8 @@ pub(crate) struct Plan<'p> {
     pub(crate) gained: BTreeMap<String, Vec<String>>,
     pub(crate) forwarded: Forwarded,
     pub(crate) copied: Copied,
+    /// The classes that get their new static initialisers.
+    pub(crate) initialisers: BTreeSet<String>,
     pub(crate) starts: Starts,
     pub(crate) messages: Messages,
 }

@@ -114,6 +114,12 @@ abstract class Call { final Semaphore turn = new Semaphore(0), inside = new Sema
         new Thread(task = next).start(); inside.acquireUninterruptibly(); return "paused";
     } }
 class Shared extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } String read(String text) { return text«.toUpperCase()|»; } }
+interface Relay { String c(String text); }
+class Distant extends Call implements Relay { String serve(String text) { pause(); return a(text«|.toUpperCase()»); } String last(String text) { return text«.toUpperCase()|»; }
+    String a(String text) { return b(text); } String b(String text) { return ((Relay) this).c(text); } public String c(String text) { return d(text); } String d(String text) { return last(text); } }
+class Pressure { public String toString() { try { return "" + new long[1 << 26].length; } catch (OutOfMemoryError full) { return "cleared"; } } }
+class Manager { public String toString() { System.setSecurityManager(new SecurityManager() { public void checkPermission(java.security.Permission any) {} }); return "set"; } }
+class Helped { «|private String word() { return "new" + secret; }» public String toString() { return «"old"|word()»; } private String secret = ""; }
 class Hidden extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } private String read(String text) { return text«.toUpperCase()|»; } }
 class Exact extends Call { String serve(String text) { pause(); return parse(text«.toUpperCase()|»); } static String parse(String text) { return text«|.toUpperCase()»; } }
 «|class Arrival {}»
@@ -202,6 +208,12 @@ fn a_patch_that_would_misread_or_lose_state_is_refused() {
     assert_eq!(already_run(&pair, &target), "");
     target.ask("Copier");
     assert_eq!(already_run(&pair, &target), "Tries.left");
+    assert_eq!(target.ask("Pressure"), "cleared");
+    assert_eq!(
+        already_run(&pair, &target),
+        "Late.rule Mode.isStrict Tries.left",
+        "the trace of reflection is lost"
+    );
     choose(&pair, "Tries", &["--ignore-symbol=app.Tries.left"]);
     done(&pair, &["apply", "--replace"], &target);
 }
@@ -247,6 +259,29 @@ fn a_call_that_is_under_way_keeps_a_step_that_moves_to_the_caller() {
     assert_eq!(target.ask("Shared"), "A");
     done(&pair, &["revert"], &target);
     assert_eq!(target.ask("Exact"), "A");
+}
+
+#[test]
+fn a_step_may_move_across_any_number_of_calls() {
+    let pair = hazards();
+    choose(&pair, "Distant", &[]);
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    done(&pair, &["apply", "--dark"], &target);
+    assert_eq!(target.ask("keep Distant"), "paused");
+    refused(&pair, &["apply"], &target, "busy", "app.Distant.serve");
+    assert_eq!(target.ask("Distant"), "A");
+}
+
+#[test]
+fn a_loader_that_follows_a_security_manager_keeps_the_old_code() {
+    let pair = hazards();
+    choose(&pair, "Helped", &[]);
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    done(&pair, &["apply"], &target);
+    assert_eq!([target.ask("Helped"), target.ask("Manager")], ["new", "set"]);
+    target.ask("loader app.old.jar");
+    assert_eq!(target.ask("Helped"), "old");
+    assert!(!target.is_protected());
 }
 
 /// The call starts when the added class appears, which is after each look at the stacks and before the pause.

@@ -41,6 +41,15 @@ fn a_shaded_copy_is_named_until_it_has_a_patch_of_its_own() {
     done(&pair, &["apply"], &with(&[&pair.old, &shaded.new]));
     let refused = pair.operate(&["apply"], &with(&[&shaded.old]), &[]);
     assert_eq!(refused.code(), "wrong-build");
+
+    // The copy is of another version, which shares only one long method.
+    let source =
+        GATE.replace("class Gate {", "class Gate { int a() { return «1|2»; } int b() { return «1|2»; }");
+    let source = source.replace("line.append(", "line.append(1).append(2).append(");
+    let [pair, other] =
+        [&source, &source.replace("// app/", "// shaded/").replace("«1|2»", "0")].map(|text| jars(text, 8));
+    pair.diff();
+    assert_eq!(pair.operate(&["apply"], &with(&[&pair.old, &other.old]), &[]).exit, Some(6));
 }
 
 /// Makes `rewriter.jar`, `suture-agent.so`, and the old `Gate.class`.

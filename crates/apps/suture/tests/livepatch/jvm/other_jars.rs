@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use super::conditions::refused;
 use super::{INSTALLED, OLDEST, done, jars, java, start};
 use crate::support::{LONG, Pair, Target, run};
 
@@ -25,7 +26,9 @@ class Defaults { static int limit() { return lib.Limits.usual() + 1; } }
 // lib/Limits
 public class Limits { public static int usual() { return «9|5»; } }
 // lib/Gate
-public class Gate { static String spare() { return Unused.word(); } «|private String word() { return "shut"; }» public String toString() { return «"open"|word()»; } }
+class Voice { String say() { return ""; } }
+class Echo extends Voice { String say() { return Unused.word(); } }
+public class Gate { final Voice voice = new Echo(); static String spare() { return Unused.word(); } «|private String word() { return "shut"; }» public String toString() { return «"open"|word()»; } }
 // lib/Unused
 class Unused { static String word() { return "shut"; } }
 // lib/Paths
@@ -105,9 +108,11 @@ fn a_jar_that_its_loader_has_closed_is_patched_unless_the_fix_needs_a_class_from
         done(&pair, &[verb], &target);
         assert_eq!(target.ask("Gate"), answer);
     }
-    let pair = split(&second_fix());
-    choose(&pair, "Gate");
-    assert_eq!(pair.operate(&["apply"], &target, &LONG).code(), "unresolved-symbol");
+    for source in [second_fix(), SOURCE.replace("|word()", "|voice.say()")] {
+        let pair = split(&source);
+        choose(&pair, "Gate");
+        refused(&pair, &["apply"], &target, "unresolved-symbol", "lib.Unused");
+    }
 }
 
 fn helpers(version: &str) {

@@ -8,7 +8,7 @@ use crate::support::{finish, run};
 const REFUSED: &str = r#"
 // app/Classes
 class Overrides extends Thread { «|public void interrupt() {}» }
-class Start { static int limit = Integer.getInteger("limit", «1|2»); }
+class Start { static int limit = Integer.getInteger("limit", «1|2»); int get() { return limit «|/ 2»; } }
 class Mutates { static final List<String> ALL = new ArrayList<>(); «|static final String MORE = "more".trim(); static { ALL.add(MORE); }» }
 abstract class Plan { «abstract void run();|void run() {}» }
 «|class Heir extends Plan {}»
@@ -28,6 +28,8 @@ class Levels { static final int «|NONE = 0,» ROOT = «0|1», GUEST = «1|2», 
 class Cloned implements Cloneable { «|int uses = 0; final int limit = 5;» int use() { return «0|uses++ + limit»; } }
 class Saved implements java.io.Serializable { «|int uses = 0; transient int depth = 0;» int use() { return «0|uses++ + depth++»; } }
 class Cycle { «|Runnable task = null; String text = null;» void go() { «|if (task == null) task = this::go; if (text == null) text = toString();» } }
+class Ring { «|First next = null;» void join(First to) { «|if (next == null) next = to;» } }
+class First { Second a; } class Second { Third a; } class Third { Fourth a; } class Fourth { Ring a; }
 class Sent { Object rule() { return «null|(Runnable & java.io.Serializable) () -> {}»; } }
 «class Plugin { public String toString() { return "found by its name"; } }|»
 @java.lang.annotation.Retention(java.lang.annotation.RetentionPolicy.RUNTIME) @java.lang.annotation.Target(java.lang.annotation.ElementType.TYPE_USE) @interface Valid {}
@@ -68,6 +70,7 @@ fn each_cause_is_named() {
         "type-layout-changed app.Cloned.uses",
         "type-layout-changed app.Saved.uses",
         "type-layout-changed app.Cycle.task",
+        "type-layout-changed app.Ring.next",
         "unresolved-reference app.Sent.rule",
         "vtable-changed app.Plugin",
         "type-layout-changed app.Bean.names",
@@ -108,7 +111,8 @@ fn the_version_number_of_a_release_may_stay() {
     let script = "mkdir -p META-INF/maven/app; for side in old:0 new:1; do
         echo version=1.4.${side#*:} > META-INF/maven/app/pom.properties; jar uf app.${side%:*}.jar META-INF/maven; done";
     run(Command::new("sh").args(["-ec", script]).current_dir(pair.directory()));
-    assert_eq!(pair.try_diff(&[]).json["refusals"][0]["symbol"], "app.Floor.<clinit>");
+    let notes = pair.try_diff(&[]).json["notes"].to_string();
+    assert!(notes.contains("app.Floor.<clinit>") && !notes.contains("app.Version.<clinit>"), "{notes}");
     let ran = pair.try_diff(&["--class", "app.Version"]);
     assert!(
         ran.exit == Some(0) && ran.json["notes"].to_string().contains("keeps the version number"),

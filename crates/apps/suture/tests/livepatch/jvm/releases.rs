@@ -18,6 +18,8 @@ class Maker { Runnable make(«|int more») { return () -> System.out.println("«
 class Machine { enum State { «READY,|» BUSY } public String toString() { switch (State.BUSY) { «case READY: return "old";|» case BUSY: return "«old|new»"; default: return ""; } } }
 class Door { «|static final java.util.concurrent.atomic.AtomicInteger OPEN = new java.util.concurrent.atomic.AtomicInteger();»
     void enter(int who) { «|OPEN.incrementAndGet();» } void leave(int who) { «|OPEN.decrementAndGet();» } public String toString() { return "«old|new»"; } }
+class Tool { static final List<String> FLAGS = new ArrayList<>(); static { FLAGS.add("«old|new»"); } public String toString() { return FLAGS.get(0); } }
+class Loaded { public String toString() { return "" + Tool.class.getDeclaredMethods().length; } }
 class Shared { int users = 1; void retain() { users++; } void lend(int to) { «|retain();» } void take(int from) { «|users--;» } }
 class Session { static IntSupplier source() { return () -> «9|5»; } int limit; void open(IntSupplier source) { limit = source.getAsInt(); } void set(int to) { limit = to; } }
 "#;
@@ -55,6 +57,21 @@ fn harmless_changes_go_live_and_others_only_in_classes_that_are_not_in_use() {
     for (class, words) in [("Maker", "lambdas"), ("Machine", "loses a constant"), ("Door", "Door.OPEN")] {
         choose(&pair, class, &[]);
         refused(&pair, &["apply"], &target, "foreign-data", words);
+    }
+}
+
+#[test]
+fn a_static_initialiser_may_change_until_it_has_run() {
+    let pair = pair();
+    choose(&pair, "Tool", &[]);
+    for first in ["idle", "Loaded"] {
+        let mut target = start(INSTALLED, &pair.old, &[]);
+        target.ask(first);
+        done(&pair, &["apply"], &target);
+        assert_eq!(target.ask("Tool"), "new", "{first}");
+        assert!(target.is_protected());
+        done(&pair, &["revert"], &target);
+        refused(&pair, &["apply"], &target, "foreign-data", "app.Tool.<clinit>");
     }
 }
 
