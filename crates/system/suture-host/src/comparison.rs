@@ -49,7 +49,12 @@ pub fn written(comparison: &Comparison) -> Result<Option<Vec<u8>>, Failure> {
 pub fn compare(old: &BuildFile<'_>, new: &BuildFile<'_>, options: &Options) -> Result<Comparison, Failure> {
     if jar::is_one(old.content) && jar::is_one(new.content) {
         let library = java_library::beside(old.path);
-        let new_library = java_library::new_versions(new.path, &library);
+        let fixed = if new.path == old.path {
+            suture_builder::Jars::fixed_beside(old.path)
+        } else {
+            new.path.to_owned()
+        };
+        let new_library = java_library::new_versions(&fixed, &library);
         let input = Input { jars: [old.content, new.content], library: &library, new_library: &new_library };
         return suture_classes::compare(input, options).map_err(|(side, error)| {
             let (role, path) = [("old", old.path), ("new", new.path)][side];

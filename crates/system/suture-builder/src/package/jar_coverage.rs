@@ -51,7 +51,7 @@ impl Jars {
         if let Some(DebianSource(package)) = source {
             return watched(&mut |_| (), |watch, _| debian::of_binary_update(watch, package, to, origins));
         }
-        let raised = self.raised_dependencies(origins)?;
+        let raised = self.raised_dependencies()?;
         let why = || {
             format!(
                 "the fix may be in {}, which {package} {to} requires and the patch doesn't contain",
@@ -70,21 +70,13 @@ impl Jars {
     }
 
     /// The jars that the new release of Maven requires in other versions, if their changes may concern it.
-    pub(super) fn raised_dependencies(&self, origins: Origins<'_>) -> Result<Vec<String>, BuildError> {
-        let ([package, version, to], path) = (self.releases()?, self.path.to_string_lossy());
-        let classifier = super::contents::classifier(&path, version)
-            .map(|name| format!(":jar:{name}"))
-            .unwrap_or_default();
-        let fixed = Release::of_maven(&format!("{package}:{to}{classifier}")).ok_or_else(unknown)?.fetch(
-            version,
-            origins,
-            &mut |_| (),
-        )?;
-        let [before, after] = [&self.path, &fixed.path].map(|jar| dependencies(jar).map_err(failed()));
+    pub(super) fn raised_dependencies(&self) -> Result<Vec<String>, BuildError> {
+        let ([_, version, to], fixed) = (self.releases()?, Self::fixed_beside(&self.path));
+        let [before, after] = [&self.path, &fixed].map(|jar| dependencies(jar).map_err(failed()));
         // Projects release all their jars with one version, whether they have changed or not.
         let is_unaffected_sibling = |name: &str| {
             let earlier = self.path.with_file_name(name.replace(&format!("-{to}"), &format!("-{version}")));
-            let (Ok(old), Ok(new)) = (fs::read(earlier), fs::read(fixed.path.with_file_name(name))) else {
+            let (Ok(old), Ok(new)) = (fs::read(earlier), fs::read(fixed.with_file_name(name))) else {
                 return false;
             };
             suture_classes::calls_changed_code(&self.pair.new, [&old, &new]) == Some(false)

@@ -44,6 +44,11 @@ impl Jars {
         Self { pair, path, _directory: Some(directory) }
     }
 
+    /// Where the fixed release of a fetched jar lies, among the jars that it needs.
+    pub fn fixed_beside(old: &Path) -> PathBuf {
+        old.with_file_name("fixed-release").join(old.file_name().unwrap_or_default())
+    }
+
     /// A jar of Maven, without and with a patch of its sources jar. `running` is its content, if that is known.
     pub fn patched(
         coordinates: Coordinates,
@@ -130,8 +135,7 @@ impl Release {
                 let shipped = shipped(coordinates.name(), coordinates.version(), to)?;
                 let directory =
                     tempfile::tempdir().map_err(BuildError::doing("making a temporary directory"))?;
-                let (path, new) =
-                    watched(&mut |_| (), |watch, _| coordinates.fetch(watch, to, directory.path()))?;
+                let (path, new) = coordinates.fetch(to, directory.path())?;
                 let old = coordinates.as_running(&path, runs.as_deref())?;
                 let artifact = PathBuf::from(path.file_name().unwrap_or_default());
                 let pair = pair(shipped, format!("{BY_MAVEN}{coordinates}"), &artifact, old, new);

@@ -16,6 +16,7 @@ use suture_classes::jar::Jar;
 use suture_fleet_api::software::Component;
 
 use super::contents::{Contents, classifier};
+use super::jars::Jars;
 use super::{tool, watched};
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
@@ -100,22 +101,16 @@ impl Coordinates {
         Ok(directory.join(self.file()))
     }
 
-    /// The same, which also returns the content of the version `to`.
-    pub(super) fn fetch(
-        &self,
-        watch: &Watch,
-        to: &str,
-        into: &Path,
-    ) -> Result<(PathBuf, Vec<u8>), BuildError> {
-        let fixed = self.in_version(to)?;
-        let failed = || BuildError::doing("fetching the jars");
-        write_project(&self.element(true), into)?;
-        copy(watch, &["copy-dependencies", "copy"], &fixed.to_string(), into)?
-            .map_err(|said| self.missing(to, said))?;
-        let new = std::fs::read(into.join(fixed.file())).map_err(failed())?;
-        // The comparison must not take it for a library of the program.
-        std::fs::remove_file(into.join(fixed.file())).map_err(failed())?;
-        Ok((into.join(self.file()), new))
+    /// The same, and the version `to` at [`Jars::fixed_beside`], whose content it also returns.
+    pub(super) fn fetch(&self, to: &str, into: &Path) -> Result<(PathBuf, Vec<u8>), BuildError> {
+        let (fixed, failed) = (self.in_version(to)?, || BuildError::doing("fetching the jars"));
+        let old = self.copy_into(into)?;
+        let new = Jars::fixed_beside(&old);
+        let directory = suture_os::files::directory_of(&new);
+        std::fs::create_dir(directory).map_err(failed())?;
+        copy_dependencies(&fixed.element(true), directory)?.map_err(|said| self.missing(to, said))?;
+        std::fs::rename(directory.join(fixed.file()), &new).map_err(failed())?;
+        Ok((old, std::fs::read(new).map_err(failed())?))
     }
 
     /// The diff between the sources of this version and those of `to`, without what their builds have added.
@@ -127,7 +122,7 @@ impl Coordinates {
     ) -> Result<Vec<u8>, BuildError> {
         let failed = || BuildError::doing("comparing the sources");
         let sources = |own: &Self| {
-            copy(watch, &["copy"], &format!("{own}:jar:sources"), scratch)?
+            maven(watch, &[format!("{PLUGIN}:copy"), format!("-Dartifact={own}:jar:sources")], scratch)?
                 .map_err(|said| self.missing(to, said))?;
             std::fs::read(scratch.join(format!("{}-{}-sources.jar", own.0[1], own.0[2]))).map_err(failed())
         };
@@ -181,17 +176,6 @@ fn write_project(dependencies: &str, into: &Path) -> Result<(), BuildError> {
 fn copy_dependencies(dependencies: &str, into: &Path) -> Result<Result<(), String>, BuildError> {
     write_project(dependencies, into)?;
     watched(&mut |_| (), |watch, _| maven(watch, &[format!("{PLUGIN}:copy-dependencies")], into))
-}
-
-/// Runs goals of the plugin.
-fn copy(
-    watch: &Watch,
-    goals: &[&str],
-    artifact: &str,
-    into: &Path,
-) -> Result<Result<(), String>, BuildError> {
-    let goals = goals.iter().map(|goal| format!("{PLUGIN}:{goal}"));
-    maven(watch, &goals.chain([format!("-Dartifact={artifact}")]).collect::<Vec<_>>(), into)
 }
 
 /// The inner error is what Maven says.

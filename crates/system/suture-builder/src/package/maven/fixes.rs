@@ -121,7 +121,7 @@ fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> R
         !suture_advisory::recipe::is_inner_path(file) || differing(&trees, [file.into()]).is_empty()
     };
     let hidden = changed_sources([&old?, &new?]).into_iter().find(is_hidden);
-    match hidden.map_or_else(|| jars.raised_dependencies(Origins::default()), |file| Ok(vec![file]))?.pop() {
+    match hidden.map_or_else(|| jars.raised_dependencies(), |file| Ok(vec![file]))?.pop() {
         Some(file) => Err(PortError::Outside { file }.into()),
         None => Ok(changes),
     }
