@@ -57,10 +57,15 @@ func (s *service) passes(word string) bool {
 		return !converts("xn--example-.test")
 	case "short-message":
 		return s.node.decrypt(1) == "rejected"
+	case "bit-array":
+		return !acceptsBits(200)
+	case "commit-address":
+		return !acceptsCommit(1)
 	case "blob-proof":
 		return s.node.drops(false)
 	}
-	return s.call("/"+method) == codes.OK && s.node.decrypt(32) == "accepted" && !s.node.drops(true) && converts("xn--bcher-kva.test")
+	return s.call("/"+method) == codes.OK && s.node.decrypt(32) == "accepted" && !s.node.drops(true) && converts("xn--bcher-kva.test") &&
+		acceptsBits(4) && acceptsCommit(0)
 }
 
 func main() {

@@ -55,6 +55,8 @@ pub struct Request<'a> {
     pub members: bool,
     /// Whether fixes are built although an earlier build has refused them.
     pub again: bool,
+    /// Whether a restart is to close the rest, so that a failed download is no reason for another patch.
+    pub restarts: bool,
 }
 
 /// The vulnerabilities of the chosen processes.
@@ -343,6 +345,7 @@ impl Request<'_> {
                 match known.map(|known| known.get(id)) {
                     Some(Some(open @ Fate::Open(_))) => drop(finding.fates.insert(id.clone(), open.clone())),
                     Some(_) => {}
+                    None if self.restarts && !self.again && finding.refusals.has_same_inputs() => {}
                     None => {
                         finding.fates.remove(id);
                         finding.is_retried = true;

@@ -111,7 +111,9 @@ impl Scanner {
         let mut feeds = Feeds::read(components, supply, data, voice);
         let mut scan = Scan { sources: feeds.sources(), gaps: feeds.unreadable.clone(), ..Scan::default() };
         let (recipes, unusable) = crate::recipes::all(supply);
-        feeds.advisories.recipes = recipes;
+        for recipe in recipes {
+            feeds.advisories.add_recipe(recipe);
+        }
         scan.gaps.extend(unusable);
         let mut updates = Updates::default();
         for (key, Subject { file, release, components, mut gaps }) in subjects {

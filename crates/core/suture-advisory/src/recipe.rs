@@ -38,6 +38,9 @@ pub struct Recipe {
     /// What it rejects that upstream's fix accepts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stricter: Option<String>,
+    /// The first version with the whole fix, if the advisory names an earlier one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fixed: Option<String>,
     /// Why these versions lack the vulnerability.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_affected: Option<String>,
@@ -119,6 +122,14 @@ impl Recipe {
             return Err(
                 "`serves` must list versions or ascending ranges, such as \"1.4.0..1.4.7\"".to_owned()
             );
+        }
+        let is_later = |fixed: &String| {
+            self.serves
+                .iter()
+                .all(|range| compare(self.ecosystem(), fixed, &range.to) == Some(Ordering::Greater))
+        };
+        if !self.fixed.iter().all(is_later) {
+            return Err("`fixed` must be a version after those of `serves`".to_owned());
         }
         if self.hook.is_some()
             && (self.hook().is_none() || self.ecosystem() != "Go" || self.component == "stdlib")

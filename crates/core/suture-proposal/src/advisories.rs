@@ -21,7 +21,7 @@ pub struct Advisories {
     entries: BTreeMap<String, Vec<Entry>>,
     vulnerabilities: BTreeMap<String, Vulnerability>,
     /// Of two for the same vulnerability and version, the later counts.
-    pub recipes: Vec<Recipe>,
+    recipes: Vec<Recipe>,
 }
 
 #[derive(Debug)]
@@ -118,6 +118,25 @@ impl Advisories {
             };
             self.entries.entry(Self::key(&entry.package.name)).or_default().push(entry);
         }
+    }
+
+    /// Adds a recipe, after all advisories. It may correct their fixed version, and their commits are then incomplete.
+    pub fn add_recipe(&mut self, recipe: Recipe) {
+        if let Some(fixed) = &recipe.fixed {
+            let ids: Vec<_> = self.called(recipe.advisory.trim()).cloned().collect();
+            let is_meant = |entry: &&mut Entry| {
+                entry.package.name.eq_ignore_ascii_case(&recipe.component)
+                    && entry.ids.iter().any(|id| ids.contains(id))
+            };
+            for entry in
+                self.entries.get_mut(&Self::key(&recipe.component)).into_iter().flatten().filter(is_meant)
+            {
+                for range in &recipe.serves {
+                    entry.commits.extend(entry.package.postpone_fix(&range.from, fixed).then_some(None));
+                }
+            }
+        }
+        self.recipes.push(recipe);
     }
 
     /// Adds to what is known about a vulnerability. The first description with a severity counts.

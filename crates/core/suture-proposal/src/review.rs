@@ -21,7 +21,7 @@ pub fn page(opened: &Opened, digest: Digest, statements: &[u8], root: &TrustRoot
     let answers = &opened.dossier.answers;
     let derived = |lines: Vec<String>| lines.into_iter().map(|line| (Derived, line)).collect();
     let probed = probed(digest, statements, root);
-    let tests = opened.record.tests.iter().flat_map(|(id, tests)| sentences(id, tests));
+    let tests = sentences(&opened.record.tests);
     let sections: [(&str, Rows); 6] = [
         ("Vulnerabilities", derived(holes(opened, &probed).into_iter().chain(tests).collect())),
         ("Built from", builds(opened)),

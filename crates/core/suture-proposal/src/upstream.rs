@@ -58,8 +58,19 @@ impl UpstreamTest {
     }
 }
 
-/// One sentence for each result that the tests of a fix have, with the evidence first.
-pub fn sentences(id: &str, tests: &[UpstreamTest]) -> Vec<String> {
+/// One sentence for each result that the tests of a fix have, with the evidence first. Fixes with the same tests share theirs.
+pub fn sentences<'t>(fixes: impl IntoIterator<Item = (&'t String, &'t Vec<UpstreamTest>)>) -> Vec<String> {
+    let mut groups = Vec::<(Vec<&str>, _)>::new();
+    for (id, tests) in fixes {
+        match groups.iter_mut().find(|(_, known)| *known == tests) {
+            Some((ids, _)) => ids.push(id),
+            None => groups.push((vec![id], tests)),
+        }
+    }
+    groups.into_iter().flat_map(|(ids, tests)| of_fix(&ids.join(", "), tests)).collect()
+}
+
+fn of_fix(id: &str, tests: &[UpstreamTest]) -> Vec<String> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for test in tests {
         groups.entry((!test.is_evidence(), test.result())).or_default().push(test.name.clone());

@@ -47,9 +47,6 @@ impl Maker<'_> {
         }
         for ((step, id), Ported { fate, draft, tests, may_be_transient }) in tried.into_iter().zip(results) {
             evidence.is_conclusive &= !may_be_transient;
-            for sentence in sentences(id, &tests).iter().filter(|_| !tests.is_empty()) {
-                self.voice.note(&clean(sentence));
-            }
             evidence.tests.extend((fate == Fate::Live).then(|| (id.clone(), tests)));
             match (&fate, draft, step.recipe(id)) {
                 (Fate::Open(why), Some(take), None) => {
@@ -62,6 +59,9 @@ impl Maker<'_> {
                 _ => {}
             }
             evidence.add_one(id, fate);
+        }
+        for sentence in sentences(evidence.tests.iter().filter(|(_, tests)| !tests.is_empty())) {
+            self.voice.note(&clean(&sentence));
         }
         if drafts > 0 {
             self.voice.note(&format!(

@@ -69,6 +69,11 @@ impl Refusals {
         self.last.as_ref().filter(|last| last.is_conclusive && last.inputs == self.inputs)
     }
 
+    /// Whether only a failure that may pass could make another build differ from the last.
+    pub(crate) fn has_same_inputs(&self) -> bool {
+        self.last.as_ref().is_some_and(|last| last.inputs == self.inputs)
+    }
+
     /// The result that another build would have too.
     pub(crate) fn conclusive(&self) -> Option<&Fates> {
         self.current().map(|last| &last.fates)

@@ -294,3 +294,29 @@ fn a_mirror_is_cached_refreshed_and_told_nothing() {
     );
     assert!(requests[1].contains("if-none-match: \"1\""));
 }
+
+#[test]
+fn a_recipe_corrects_an_advisory_that_names_too_early_a_fix() {
+    let [advisories, sources] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    fs::write(advisories.path().join("a.json"), advisory(MODULE).to_string()).unwrap();
+    let supply = Supply {
+        advisories: AdvisoryOrigin::Folder(advisories.path().to_owned()),
+        sources: Some(sources.path().to_owned()),
+        ..Supply::default()
+    };
+    let answers = || {
+        ["v0.9.0", "v1.1.0", "v1.3.0", "v1.4.0"].map(|version| {
+            let mut service = service();
+            service.files[0].components[0].version = version.into();
+            answer(&service, &supply)
+        })
+    };
+    assert_eq!(answers(), [Answer::Clean, Answer::Open, Answer::Clean, Answer::Clean]);
+    let recipe = format!(
+        "version = 1\nadvisory = '{ID}'\ncomponent = '{MODULE}'\nserves = ['1.1.0']\nauthor = 'a test'\n\
+         needs_restart = 'a reason'\nfixed = '1.4.0'"
+    );
+    fs::create_dir(supply.place("recipes")).unwrap();
+    fs::write(supply.place("recipes/a.toml"), recipe).unwrap();
+    assert_eq!(answers(), [Answer::Clean, Answer::Open, Answer::Open, Answer::Clean]);
+}

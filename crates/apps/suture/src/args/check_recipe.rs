@@ -13,7 +13,7 @@ const FILE: &str = r#"A recipe:
   summary = "Limits the length of a name."
   existing = "Open sessions are checked at their next request."
   probe = "./probe long-name"          # 0: safe; 1, or a crash of the service: vulnerable
-  # Optional: stricter, options, hook. In place of changes: not_affected or needs_restart.
+  # Optional: stricter, fixed, options, hook. In place of changes: not_affected or needs_restart.
   [[take]]
   releases = "1.4.7..1.4.8"            # or commit = "https://HOST/REPOSITORY/commit/HASH"
   files = ["gate/check.go:12,40-48"]   # the hunks at these lines of the new file

@@ -141,6 +141,27 @@ impl Package {
             && (self.ranges.is_empty() || self.ranges.iter().flatten().any(is_start))
     }
 
+    /// Moves the fix for the version `affected` to a later release. Returns whether it has named an earlier one.
+    pub fn postpone_fix(&mut self, affected: &str, release: &str) -> bool {
+        let named = match self.standing(affected) {
+            Ok(Standing::FixedIn(named)) if self.order(named, release) == Ok(Ordering::Less) => {
+                named.to_owned()
+            }
+            _ => return false,
+        };
+        // Of two ranges with a version, the later fix counts.
+        self.ranges
+            .push(vec![Event::Introduced(self.start_before(&named)), Event::Fixed(release.to_owned())]);
+        true
+    }
+
+    /// The version with which the span begins that this fix ends.
+    fn start_before(&self, fix: &str) -> String {
+        let mut spans = self.ranges.iter().flat_map(|events| events.windows(2));
+        let span = spans.find(|span| matches!(span, [Event::Introduced(_), Event::Fixed(at)] if at == fix));
+        span.map_or("0", |span| span[0].version()).to_owned()
+    }
+
     /// The last event that a version has passed decides.
     fn in_range<'a>(&self, events: &'a [Event], version: &str) -> Result<Standing<'a>, String> {
         if !events.iter().any(|event| matches!(event, Event::Introduced(_))) {

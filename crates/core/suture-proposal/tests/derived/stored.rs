@@ -153,7 +153,7 @@ fn a_stored_record_of_several_jars_has_their_tests_and_the_versions_of_each() {
     assert_eq!((record.raised.len(), &*record.raised_in("0a1b")[0].name), (2, "org.example:answer"));
     assert!(record.raised_in("4e5f").is_empty());
     assert_eq!(
-        sentences("CVE-2099-0001", &record.tests["CVE-2099-0001"]),
+        sentences(&record.tests),
         [
             "CVE-2099-0001: upstream's AnswerTest.first failed before the port and passed after it",
             "CVE-2099-0001: upstream's AnswerTest.last gave no result after the port, and so no evidence: it was skipped",

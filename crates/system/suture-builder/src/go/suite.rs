@@ -320,7 +320,18 @@ impl Suite {
             })?;
             Some(((at, part), message.to_owned()))
         };
-        let (found, before) = (output.lines().filter_map(place).collect::<Vec<_>>(), self.broken.len());
+        let (mut found, before) = (output.lines().filter_map(place).collect::<Vec<_>>(), self.broken.len());
+        // For a package that can't be loaded, Go prints the chain of imports instead of a position.
+        let chains =
+            output.lines().zip(output.lines().skip(1)).filter(|(head, _)| head.starts_with("package "));
+        for path in chains.filter_map(|(_, line)| line.strip_prefix("\timports ")?.split([':', ' ']).next()) {
+            for (at, file) in self.files.iter().enumerate() {
+                let is_it = |part: &Part| {
+                    matches!(part.kind, Kind::Import(_)) && part.text.contains(&format!("\"{path}\""))
+                };
+                found.extend(file.parts.iter().position(is_it).map(|part| ((at, part), path.to_owned())));
+            }
+        }
         for (place, message) in found {
             self.broken.entry(place).or_insert(message);
         }
@@ -392,5 +403,16 @@ func TestOther(t *testing.T) { yaml.Parse(str.ToLower("\"")) }
         let Extract { files, dropped } = suite.extract(&tests);
         assert_eq!(dropped, [("TestNew".into(), "undefined: added".into())].into());
         assert!(files[0].1.contains("TestTable") && !files[0].1.contains("\"os\""));
+    }
+
+    #[test]
+    fn an_import_that_this_version_lacks_is_left_out() {
+        let mut suite = Suite::default();
+        suite.add(0, "p_test.go", None, OLD);
+        assert!(suite.blame(
+            "# p\npackage p_test\n\timports strings: build constraints exclude all Go files in /go\n"
+        ));
+        let [(_, text)] = &suite.extract(&["TestOther".into()].into()).files[..] else { panic!("one file") };
+        assert!(text.contains("go-yaml") && !text.contains("strings"), "{text}");
     }
 }

@@ -22,9 +22,9 @@ use crate::scratch::Scratch;
 use crate::wrappers::{self, quoted};
 use crate::{Order, Recipe, tree};
 
-/// The user's settings that change a program. Those of proxies may hold credentials.
+/// The user's settings that change a program, or what its build may use. Those of proxies may hold credentials.
 const SETTINGS: &str = "CC CXX CGO_CFLAGS CGO_CPPFLAGS CGO_CXXFLAGS CGO_ENABLED CGO_LDFLAGS GO111MODULE GOAMD64 GOARCH \
-    GOEXPERIMENT GOFIPS140 GOFLAGS GOMAXPROCS GOOS GOWORK";
+    GOEXPERIMENT GOFIPS140 GOFLAGS GOGC GOMAXPROCS GOMEMLIMIT GOOS GOWORK";
 /// Go trims its own cache after the same time.
 const UNUSED_MAX: Duration = Duration::from_hours(5 * 24);
 

@@ -45,6 +45,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         probation: args.probation,
         members: args.members,
         again: args.again,
+        restarts: args.restart || args.restart_with.is_some(),
     };
     let mut survey = request.survey(console)?;
     let due = survey.updates.iter().filter(|own| own.is_due()).count();
@@ -72,7 +73,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
     }
     let offered: Vec<_> =
         survey.restarts.iter().filter(|restart| restart.state == RestartState::Offered).map(title).collect();
-    if (args.restart || args.restart_with.is_some()) && !offered.is_empty() {
+    if request.restarts && !offered.is_empty() {
         if installs.is_empty() {
             installs = footprint::of_restart(&request.supply.cache);
             if !args.dry_run && !console.is_json() {

@@ -32,9 +32,7 @@ pub(super) fn linked(elf: &Elf<'_>, info: &GoBuildInfo<'_>) -> Option<Linked> {
                     all.add(&format!("{to:.NAME_LEN_MAX$}{rest}"), &symbol);
                 }
             }
-            for path in package.strip_prefix("vendor/").into_iter().chain([package.as_str()]) {
-                all.add(path, &symbol);
-            }
+            all.add(&package, &symbol);
             (all.count() < NAMES_MAX).then_some(())?;
         }
     }
@@ -189,7 +187,6 @@ mod tests {
             ("x.org/a/b.Parse", "x.org/fork/b", "Parse"),
             (r#"x.org/a.(*Set[go.shape.struct { y.org/b.f []int "\"]" }]).Add"#, "x.org/a", "Set.Add"),
             ("gopkg.in/yaml%2ev3.Unmarshal", "gopkg.in/yaml.v3", "Unmarshal"),
-            ("vendor/golang.org/x/net/idna.ToASCII", "golang.org/x/net/idna", "ToASCII"),
             ("main.serve", "x.org/app/cmd", "serve"),
             ("main.main.Handler.func1", "x.org/Big/web", "Handler"),
         ] {
@@ -202,6 +199,13 @@ mod tests {
                 );
             }
         }
+    }
+
+    /// Only another toolchain changes that copy, so its advisories name `stdlib`.
+    #[test]
+    fn the_copy_of_a_package_in_the_standard_library_is_not_of_its_module() {
+        let linked = read(".gopclntab", "runtime.main\0vendor/golang.org/x/net/idna.ToASCII\0").unwrap();
+        assert!(!linked.has_symbol("golang.org/x/net/idna", "ToASCII"));
     }
 
     #[test]
