@@ -5,6 +5,7 @@ use suture_bundle::dossier::Origin;
 use suture_bundle::{Digest, Payload};
 use suture_fleet_api::scan::Impact;
 use suture_fleet_api::software::{LoadedFile, Service};
+use suture_host::audit::act::INTERRUPTED;
 use suture_host::pipeline::{Outcome, Subject};
 use suture_host::{Failure, files};
 use suture_proposal::bundle::{Delta, Made};
@@ -26,16 +27,53 @@ pub(crate) struct Remade {
     pub(crate) made: Made,
     /// The new programs and jars.
     pub(crate) files: Vec<LoadedFile>,
+    /// The components in which it introduces a vulnerability, each with the version that fixes that.
+    remedies: Vec<(String, String)>,
+}
+
+impl Remade {
+    fn improves_on(&self, other: &Self) -> bool {
+        let mut closed = other.made.fates.iter().filter(|(_, fate)| **fate == Fate::Restart);
+        self.update.introduces.len() < other.update.introduces.len()
+            && closed.all(|(id, fate)| self.made.fates.get(id) == Some(fate))
+    }
 }
 
 impl Maker<'_> {
-    /// Tries other versions until they exist and fit together.
+    /// A fixed release may require a vulnerable version of another module, which is then raised too.
     pub(crate) fn restart(&self, planner: &Planner<'_>) -> Result<Remade, Failure> {
         let mut constraints = Constraints::default();
+        let mut best = self.fitting(planner, &mut constraints)?;
+        let running = || planner.service.files.iter().flat_map(|file| &file.components);
+        loop {
+            let before = constraints.clone();
+            for (name, to) in &best.remedies {
+                constraints
+                    .needed
+                    .extend(running().find(|own| own.name == *name).map(|own| (own.clone(), to.clone())));
+            }
+            if planner.plan(&constraints).0.log == planner.plan(&before).0.log {
+                return Ok(best);
+            }
+            match self.fitting(planner, &mut constraints) {
+                Ok(next) if next.improves_on(&best) => best = next,
+                Err(failure) if failure.code == INTERRUPTED => return Err(failure),
+                _ => return Ok(best),
+            }
+        }
+    }
+
+    /// Tries other versions until they exist and fit together.
+    fn fitting(&self, planner: &Planner<'_>, constraints: &mut Constraints) -> Result<Remade, Failure> {
         for _ in 0..ATTEMPTS_MAX {
-            let ((update, fates), before) = (planner.plan(&constraints), constraints.clone());
+            let ((update, fates), before) = (planner.plan(constraints), constraints.clone());
             if update.targets.is_empty() {
-                return Ok(Remade { update, made: Made { fates, ..Made::default() }, files: Vec::new() });
+                return Ok(Remade {
+                    update,
+                    made: Made { fates, ..Made::default() },
+                    files: Vec::new(),
+                    remedies: Vec::new(),
+                });
             }
             match self.pack(&update, &planner.service.files)? {
                 (Packed::Rejected(changes), _) => constraints.rejected.extend(changes),
@@ -50,7 +88,7 @@ impl Maker<'_> {
                         .map_or(Ok(remade), |why| Err(Failure::usage(why)));
                 }
             }
-            if constraints == before {
+            if *constraints == before {
                 break;
             }
         }
@@ -132,6 +170,7 @@ impl Maker<'_> {
         let service = Service { files, ..Service::default() };
         let scanned = Scanner::default().scan(&[&service], self.supply, Data::Cached, self.voice);
         let findings = scanned.scan.files.values().flat_map(|file| &file.findings);
+        let mut remedies = Vec::new();
         for finding in findings.filter(|finding| !matches!(finding.impact, Impact::NotAffected(_))) {
             match fates.get_mut(&finding.id) {
                 Some(Fate::Open(_)) => {}
@@ -141,9 +180,14 @@ impl Maker<'_> {
                         finding.component.name, finding.component.version
                     ));
                 }
-                None => update
-                    .introduces
-                    .extend([(finding.id.clone(), scanned.advisories.vulnerability(&finding.id))]),
+                None => {
+                    update
+                        .introduces
+                        .insert(finding.id.clone(), scanned.advisories.vulnerability(&finding.id));
+                    if let Impact::FixedIn(to) = &finding.impact {
+                        remedies.push((finding.component.name.clone(), to.clone()));
+                    }
+                }
             }
         }
         let digest = |text: String| Digest::of(text.as_bytes()).to_string();
@@ -160,6 +204,7 @@ impl Maker<'_> {
             update,
             made: Made { deltas: vec![delta], fates, ..Made::default() },
             files: service.files,
+            remedies,
         })
     }
 }

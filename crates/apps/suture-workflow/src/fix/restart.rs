@@ -218,6 +218,9 @@ impl Request<'_> {
             voice,
         };
         let Remade { update, made, .. } = maker.restart(planner)?;
+        for (id, known) in &update.introduces {
+            voice.note(&format!("the update introduces {id}: {}", known.title));
+        }
         *restart = Restart::new(running, planner, (update, made.fates.clone()));
         if made.deltas.is_empty() {
             return Ok(None);

@@ -132,7 +132,7 @@ impl Member<'_> {
         let (supply, voice) = (&terms.supply, self.voice);
         let maker =
             Maker { supply, marks: marks::of(&own.update, in_group), local: &[], is_reviewed: true, voice };
-        let Remade { update, made, files } = maker.restart(planner)?;
+        let Remade { update, made, files, .. } = maker.restart(planner)?;
         if let Some(Fate::Open(why)) = made.fates.values().max().filter(|_| made.deltas.is_empty()) {
             return Err(Failure::usage(why));
         }

@@ -3,18 +3,23 @@
 . "$(dirname "$0")/../machine.sh"
 
 # Usage: failing VERSION CONDITION   Publishes a fix whose program doesn't start under that condition.
+# It requires a version of another module that has a vulnerability of its own.
 failing() {
-  go_module example.org/answer "$1" << END
+  go_module example.org/answer "$1" 'require example.org/suffix v1.1.0' << END
 package answer
 
-import "syscall"
+import ("syscall"; "example.org/suffix")
 
 func init() { if $2 { syscall.Exit(1) } }
-func Text() string { return "fixed" }
+func Text() string { return "fixed" + suffix.Text() }
 END
   advisory CVE-2099-0001 Go example.org/answer 0 "${1#v}"
 }
-go_library v1.0.0 vulnerable
+for release in v1.0.0: v1.1.0:-flawed v1.2.0:; do
+  go_module example.org/suffix "${release%:*}" <<< "package suffix; func Text() string { return \"${release#*:}\" }"
+done
+go_module example.org/answer v1.0.0 'require example.org/suffix v1.0.0' \
+  <<< 'package answer; import "example.org/suffix"; func Text() string { return "vulnerable" + suffix.Text() }'
 go_daemon -trimpath
 cp bin/goserver released
 supervised goserver
@@ -31,6 +36,7 @@ prints 'fails the check `new-version`'
 same_process
 
 failing v1.0.2 false
+advisory CVE-2099-0002 Go example.org/suffix 1.1.0 1.2.0
 exits 0 suture fix goserver --yes --restart-with respawn --probation 1s --json
 json '[.restarts[].state, .updates[].fates[].state] == ["done", "restart"]'
 answers fixed
