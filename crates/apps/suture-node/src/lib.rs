@@ -132,8 +132,19 @@ fn others_may_write(path: &Path) -> Option<String> {
     if owner != 0 && owner != suture_os::process::effective_uid() {
         return Some(format!("`{}` belongs to the user with the id {owner}", path.display()));
     }
-    let is_open = mode & OTHERS_WRITE != 0 && !(metadata.is_dir() && mode & STICKY != 0);
+    let is_open =
+        mode & OTHERS_WRITE != 0 && !(metadata.is_dir() && mode & STICKY != 0) && !is_config_map(path);
     is_open.then(|| format!("others may write to `{}` (mode {:04o})", path.display(), mode & 0o7777))
+}
+
+/// Whether a directory is a volume that the kubelet fills. It has mode 0777, but containers can only mount it read-only.
+fn is_config_map(directory: &Path) -> bool {
+    use std::os::unix::fs::MetadataExt as _;
+
+    use nix::sys::statvfs::{FsFlags, statvfs};
+    // A read-only mount alone proves nothing, since others may have a writable one. Only root can make this link.
+    directory.join("..data").symlink_metadata().is_ok_and(|link| link.is_symlink() && link.uid() == 0)
+        && statvfs(directory).is_ok_and(|mount| mount.flags().contains(FsFlags::ST_RDONLY))
 }
 
 /// The timeout of one operation on a busy process. The step machine retries later.

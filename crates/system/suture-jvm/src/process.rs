@@ -148,8 +148,18 @@ impl Jvm {
             off("the JVM takes no attachment, because of -XX:+DisableAttachMechanism")
         } else if self.flag("EnableDynamicAgentLoading") == Some(false) {
             off("the JVM loads no agent after its start, because of -XX:-EnableDynamicAgentLoading")
+        } else if self.lacks_writable_tmp() {
+            off("the JVM takes no attachment, because its /tmp is read-only or missing")
         } else {
             None
+        }
+    }
+
+    /// `HotSpot` creates its socket there, whatever `java.io.tmpdir` says.
+    fn lacks_writable_tmp(&self) -> bool {
+        match rustix::fs::statvfs(self.path("root/tmp")) {
+            Ok(mount) => mount.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY),
+            Err(error) => error == rustix::io::Errno::NOENT && rustix::fs::statvfs(self.path("root")).is_ok(),
         }
     }
 

@@ -32,6 +32,7 @@ macro_rules! scenarios {
 
 // One line for each script, in alphabetical order.
 scenarios! {
+    agent_config_map
     fix_debian_package
     fix_go_dependency
     fix_go_module

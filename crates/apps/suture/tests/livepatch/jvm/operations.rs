@@ -215,6 +215,13 @@ fn a_jvm_of_another_user_in_a_container_is_patched_although_its_tmp_runs_no_code
     assert_eq!(ran.outcome(), "done", "{ran:?}");
     assert_eq!(target.ask("ask"), "new");
     assert_eq!(fs::read_dir(format!("/proc/{}/root/var/tmp", pid.trim())).unwrap().count(), 0);
+
+    let doctor = || finish(pair.suture().args(["--json", "doctor", pid.trim()]));
+    assert_eq!(doctor().exit, Some(0));
+    let remount =
+        ["--target", pid.trim(), "--mount", "--pid", "mount", "--read-only", "-t", "tmpfs", "none", "/tmp"];
+    crate::support::run(Command::new("nsenter").args(remount));
+    assert!(doctor().json.to_string().contains("/tmp is read-only"), "{:?}", doctor());
 }
 
 #[test]
