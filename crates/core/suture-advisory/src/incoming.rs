@@ -2,6 +2,7 @@
 
 mod csaf;
 mod header;
+mod link;
 mod location;
 mod order;
 mod osv;
@@ -13,6 +14,7 @@ use suture_case::names::VulnerabilityId;
 use suture_case::severity::{Severity, VectorV3, VectorV4};
 
 pub use header::Header;
+pub use link::{FixLink, Review};
 pub use location::FixLocation;
 pub use order::compare;
 pub use osv::{Import, Package, Standing};
@@ -47,8 +49,8 @@ pub struct Published {
     pub packages: Vec<Package>,
     /// Whether its summary puts the cause in Go itself, so that a fixed release may only be built with a newer Go.
     pub blames_toolchain: bool,
-    /// Its links to commits. `None` stands for a link to a fix that can't be followed.
-    pub commits: Vec<Option<crate::recipe::Commit>>,
+    /// Its links to the changes of its fix.
+    pub fix_links: Vec<String>,
 }
 
 impl Published {

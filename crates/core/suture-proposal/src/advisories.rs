@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_advisory::incoming::{FixLocation, Import, Package, Published, Standing, compare};
-use suture_advisory::recipe::{Commit, Recipe};
+use suture_advisory::incoming::{FixLink, FixLocation, Import, Package, Published, Standing, compare};
+use suture_advisory::recipe::Recipe;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, Linked, LoadedFile};
 use suture_text::page::listed;
@@ -29,7 +29,8 @@ struct Entry {
     advisory: String,
     ids: Vec<String>,
     package: Package,
-    commits: Vec<Option<Commit>>,
+    /// `None` stands for a part of the fix that can't be found.
+    commits: Vec<Option<FixLink>>,
     blames_toolchain: bool,
 }
 
@@ -112,8 +113,8 @@ impl Advisories {
             let entry = Entry {
                 advisory: advisory.id.clone(),
                 ids: ids.clone(),
+                commits: advisory.fix_links.iter().map(|url| FixLink::of(url, &package.name)).collect(),
                 package,
-                commits: advisory.commits.clone(),
                 blames_toolchain: advisory.blames_toolchain,
             };
             self.entries.entry(Self::key(&entry.package.name)).or_default().push(entry);
@@ -342,7 +343,12 @@ impl<'a> History<'a> {
         let links = self.entries[id].iter().flat_map(|entry| entry.commits.clone());
         let (mut commits, mut seen) =
             (links.collect::<Option<Vec<_>>>().unwrap_or_default(), BTreeSet::new());
-        commits.retain(|commit| seen.insert(commit.hash.clone()));
+        commits.retain(|commit| {
+            seen.insert(match commit {
+                FixLink::Commit(commit) => commit.hash.clone(),
+                FixLink::Review(review) => review.to_string(),
+            })
+        });
         FixLocation {
             commits,
             recipe: self.advisories.recipe(id, from).filter(|recipe| recipe.not_affected.is_none()).cloned(),

@@ -9,6 +9,7 @@
 pub(crate) mod blame;
 pub(crate) mod changes;
 pub(crate) mod commits;
+mod git;
 pub(crate) mod search;
 pub(crate) mod testing;
 pub(crate) mod text;

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::recipe::{Commit, Recipe};
+use super::FixLink;
+use crate::recipe::Recipe;
 
 /// The fix of one vulnerability in one component.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,7 +29,7 @@ pub struct FixLocation {
     pub needs_toolchain: bool,
     /// The commits that its advisories refer to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub commits: Vec<Commit>,
+    pub commits: Vec<FixLink>,
     /// The recipe for the running version. It takes the place of all other sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<Recipe>,

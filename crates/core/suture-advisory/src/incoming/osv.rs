@@ -278,10 +278,7 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
         fixed: fixed.map(|event| event.version().to_owned()).collect(),
         packages: if is_void { Vec::new() } else { packages },
         blames_toolchain: blames_toolchain(text(&file["summary"])),
-        commits: items(&file["references"])
-            .filter_map(link_to_fix)
-            .map(|url| url.to_owned().try_into().ok())
-            .collect(),
+        fix_links: items(&file["references"]).filter_map(link_to_fix).map(str::to_owned).collect(),
         ..Published::default()
     };
     Ok(published.scored(

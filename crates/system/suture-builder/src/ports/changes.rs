@@ -5,7 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use suture_advisory::recipe::{Commit, FilePart, Recipe, Releases, Take};
+use suture_advisory::incoming::FixLink;
+use suture_advisory::recipe::{FilePart, Recipe, Releases, Take};
 
 use super::commits::{self, Repositories};
 use super::text::{Content, Merges, with_hunks};
@@ -129,12 +130,12 @@ impl<'a> Port<'a> {
     /// Commits with one subject are the forms of one change for several branches, and one of them is enough.
     pub(crate) fn of_commits(
         mut self,
-        all: &[Commit],
+        links: &[FixLink],
         fixed: &str,
         git: &mut Repositories,
     ) -> Result<Backport, BuildError> {
         let mut subjects = BTreeMap::<_, Result<(), BuildError>>::new();
-        for commit in all {
+        for commit in &git.resolve(links, fixed)? {
             let fetched = git.fetch(commit)?;
             let (tests, subject) = (fetched.tests(&[&self.running]), fetched.subject);
             let result = self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed);

@@ -1,18 +1,16 @@
-//! Fetches single commits with `git`, so that the user's mirrors and logins count. Nothing is checked out.
+//! Fetches the commits of a fix, and finds their files in a component.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::rc::Rc;
-use std::time::Duration;
 
+use suture_advisory::incoming::{FixLink, Review};
 use suture_advisory::recipe::{Commit, is_inner_path};
-use suture_os::command::{Leftovers, succeed};
 
 use super::changes::{Changes, TestFile};
+use super::git::{Git, History};
 use crate::error::PortError;
 
-const TIMEOUT: Duration = Duration::from_mins(10);
 /// A larger commit is a release rather than a fix.
 const FILES_MAX: usize = 500;
 /// The directories with tests and documents.
@@ -56,37 +54,65 @@ pub(crate) fn java_tests(file: &Path) -> Option<&Path> {
     file.ancestors().find(|directory| directory.ends_with(JAVA_TESTS))
 }
 
-/// Remembers the repositories that can't be reached, so that each is waited for once.
+/// Remembers the repositories that can't be reached, so that each is waited for once, and the histories of releases.
 #[derive(Default)]
-pub(crate) struct Repositories(BTreeMap<String, String>);
+pub(crate) struct Repositories {
+    unreachable: BTreeMap<String, String>,
+    histories: BTreeMap<(String, String), History>,
+}
 
 impl Repositories {
     pub(crate) fn fetch(&mut self, commit: &Commit) -> Result<Fetched, PortError> {
-        let result = self.0.get(&commit.repository).cloned().map_or_else(|| fetch(commit), Err);
-        result.map_err(|said| {
-            if said.contains("unable to access") {
-                self.0.insert(commit.repository.clone(), said.clone());
+        self.reach(&commit.repository, commit, || fetch(commit))
+    }
+
+    /// The commits of these links, each once. Those of a review are looked for in the history of the `fixed` release.
+    pub(super) fn resolve(&mut self, links: &[FixLink], fixed: &str) -> Result<Vec<Commit>, PortError> {
+        let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+        for link in links {
+            match link {
+                FixLink::Commit(commit) => all.push(commit.clone()),
+                FixLink::Review(review) => all.extend(self.merging(review, fixed)?),
             }
-            PortError::NoCommit { commit: commit.to_string(), said }
+        }
+        all.retain(|commit| seen.insert(commit.hash.clone()));
+        Ok(all)
+    }
+
+    fn merging(&mut self, review: &Review, fixed: &str) -> Result<Vec<Commit>, PortError> {
+        let key = (review.repository(), fixed.to_owned());
+        if !self.histories.contains_key(&key) {
+            let history = self.reach(&key.0, review, || Git::new()?.history(&key.0, fixed))?;
+            self.histories.insert(key.clone(), history);
+        }
+        let merging = self.histories[&key].iter().filter(|(_, message)| review.is_merged_by(message));
+        let found: Vec<_> =
+            merging.flat_map(|(hash, _)| Commit::try_from(format!("{}/commit/{hash}", key.0))).collect();
+        if found.is_empty() {
+            return Err(PortError::Unreleased { origin: review.to_string(), version: key.1 });
+        }
+        Ok(found)
+    }
+
+    fn reach<T>(
+        &mut self,
+        repository: &str,
+        link: &dyn ToString,
+        read: impl FnOnce() -> Result<T, String>,
+    ) -> Result<T, PortError> {
+        self.unreachable.get(repository).cloned().map_or_else(read, Err).map_err(|said| {
+            if said.contains("unable to access") {
+                self.unreachable.insert(repository.to_owned(), said.clone());
+            }
+            PortError::NoCommit { commit: link.to_string(), said }
         })
     }
 }
 
 fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
-    let directory = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let git = |arguments: &[&str]| {
-        let mut git = Command::new("git");
-        git.env("GIT_DIR", directory.path()).envs([("GIT_TERMINAL_PROMPT", "0"), ("LC_ALL", "C")]);
-        for variable in ["GIT_WORK_TREE", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR"] {
-            git.env_remove(variable);
-        }
-        let run = succeed(git.args(arguments), TIMEOUT, Leftovers::Kill);
-        run.map(|run| run.stdout.bytes()).map_err(|why| format!("`git` {why}"))
-    };
-    let text = |arguments: &[&str]| git(arguments).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    git(&["init", "--quiet", "--bare", "--template="])?;
-    git(&["fetch", "--quiet", "--no-tags", "--depth=2", "--", repository, hash])?;
-    let listed = text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
+    let git = Git::new()?;
+    git.run(&["fetch", "--quiet", "--no-tags", "--depth=2", "--", repository, hash])?;
+    let listed = git.text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
     let mut changes = Changes::new();
     // Each entry is `:MODE MODE OLD NEW STATUS`, and then a path.
     for [entry, path] in listed.split('\0').collect::<Vec<_>>().as_chunks().0 {
@@ -95,19 +121,19 @@ fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
         }
         let [old, new] = [2, 3].map(|at| {
             let blob = entry.split(' ').nth(at).filter(|blob| blob.contains(|digit| digit != '0'));
-            blob.map(|blob| git(&["cat-file", "blob", blob]).map(Into::into)).transpose()
+            blob.map(|blob| git.run(&["cat-file", "blob", blob]).map(Into::into)).transpose()
         });
         changes.insert(path.into(), [old?, new?]);
     }
     let tests: BTreeSet<_> = changes.keys().filter_map(|file| java_tests(file)?.to_str()).collect();
-    let archive = directory.path().join("tests.zip");
+    let archive = git.path().join("tests.zip");
     let output = format!("--output={}", archive.display());
     let arguments = ["--literal-pathspecs", "archive", "--format=zip", &output, hash, "--"];
     // Without the archive, only tests that need no helper compile.
     let is_archived =
-        !tests.is_empty() && git(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok();
+        !tests.is_empty() && git.run(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok();
     Ok(Fetched {
-        subject: text(&["rev-list", "--max-count=1", "--format=%s", hash])?.lines().skip(1).collect(),
+        subject: git.text(&["rev-list", "--max-count=1", "--format=%s", hash])?.lines().skip(1).collect(),
         changes,
         test_directories: std::fs::read(archive).ok().filter(|_| is_archived).map(Into::into),
     })

@@ -2,13 +2,13 @@
 # shellcheck shell=bash
 RECIPES=/var/lib/suture/sources/recipes
 
-# Usage: commit PATH < CONTENT   Commits a file to a local mirror of https://example.org/upstream.
+# Usage: commit PATH [SUBJECT] < CONTENT   Commits a file to a local mirror of https://example.org/upstream.
 commit() {
   git init --quiet --initial-branch=main "$WORK/upstream"
   git config --system "url.file://$WORK/.insteadOf" https://example.org/
   install -D -m 644 /dev/stdin "$WORK/upstream/$1"
   git -C "$WORK/upstream" add .
-  git -C "$WORK/upstream" -c user.name=test -c user.email=test@example.org commit --quiet --message "Change $1"
+  git -C "$WORK/upstream" -c user.name=test -c user.email=test@example.org commit --quiet --message "${2:-Change $1}"
 }
 
 # Publishes an advisory that refers to the last commit.

@@ -55,7 +55,6 @@ maven_release() {
   cat > bin/mvn << END
 #!/bin/bash -e
 [[ \$* != *effective-pom* ]]
-[[ ! \$* =~ -Dartifact=org.example:answer:([0-9.]+) ]] || cp "$WORK/repository/answer-\${BASH_REMATCH[1]}.jar" .
 [[ \$(< pom.xml) != *junit-platform-console* ]] || cp "$WORK/repository/junit.jar" .
 [[ \$(< pom.xml) =~ answer.*1.0.([0-9])(.?)./version..classifier.(sources)? ]]
 cp "$WORK/repository/answer-1.0.\$((BASH_REMATCH[1] - \${#BASH_REMATCH[2]}))\${BASH_REMATCH[3]:+-sources}.jar" .

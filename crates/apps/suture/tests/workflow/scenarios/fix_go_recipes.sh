@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One release has three fixes and a change that can't go live. A commit and two recipes bring the fixes in, one after the other.
+# One release has three fixes and a change that can't go live. A pull request and two recipes bring the fixes in, one after the other.
 . "$(dirname "$0")/../machine.sh"
 
 # Usage: code FIRST SECOND KEPT [FIELD]
@@ -35,8 +35,11 @@ code old old old | go_module example.org/answer v1.0.0
 go_daemon -trimpath -ldflags "-s -w -X 'example.org/answer.gap= ' -X example.org/answer.Version=1.0.0"
 code new new new 'resets int;' | go_module example.org/answer v1.0.1
 code old old old | commit answer/source.go
-code new old old | commit answer/source.go
-linked_advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
+code new old old | commit answer/source.go 'Fix the first answer (#7)'
+git -C upstream tag v1.0.1
+git -C upstream config uploadpack.allowFilter true
+git config --system "url.file://$WORK/upstream.insteadOf" https://github.com/example/answer
+EDIT='.references = [{type: "FIX", url: "https://github.com/example/answer/pull/7"}]' advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
 # No release has this commit.
 code new odd old | commit answer/source.go
 linked_advisory CVE-2099-0002 Go example.org/answer 0 1.0.1

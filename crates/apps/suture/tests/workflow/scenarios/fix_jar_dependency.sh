@@ -6,8 +6,6 @@
 mkdir repository
 cat > bin/mvn << END
 #!/bin/bash -e
-[[ \$* =~ -Dartifact=org.example:answer:([0-9.]+) ]]
-cp "$WORK/repository/answer-\${BASH_REMATCH[1]}.jar" .
 [[ \$(< pom.xml) =~ answer.*version.(1.0.[0-9]) ]]
 cp "$WORK"/repository/*-"\${BASH_REMATCH[1]}.jar" .
 END

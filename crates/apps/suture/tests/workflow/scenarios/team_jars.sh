@@ -7,7 +7,6 @@ mkdir lib
 install /dev/stdin bin/mvn << END
 #!/bin/bash -e
 [[ \$* != *sources* && \$* != *effective-pom* ]]
-[[ ! \$* =~ -Dartifact=org.example:([a-z]+):([0-9.]+) ]] || cp "$WORK/\${BASH_REMATCH[1]}-\${BASH_REMATCH[2]}.jar" .
 [[ \$(< pom.xml) =~ dependency.*artifactId.([a-z]+)./artifactId..version.([0-9.]+)./version..classifier../ ]]
 cp "$WORK/\${BASH_REMATCH[1]}-\${BASH_REMATCH[2]}.jar" .
 END
