@@ -5,22 +5,23 @@
 # Usage: failing VERSION CONDITION   Publishes a fix whose program doesn't start under that condition.
 # It requires a version of another module that has a vulnerability of its own.
 failing() {
-  go_module example.org/answer "$1" 'require example.org/suffix v1.1.0' << END
+  go_module example.org/answer "$1" 'require example.org/words v1.1.0' << END
 package answer
 
-import ("syscall"; "example.org/suffix")
+import ("syscall"; "example.org/words")
 
 func init() { if $2 { syscall.Exit(1) } }
-func Text() string { return "fixed" + suffix.Text() }
+func Text() string { return words.Text() }
 END
   advisory CVE-2099-0001 Go example.org/answer 0 "${1#v}"
 }
-for release in v1.0.0: v1.1.0:-flawed v1.2.0:; do
-  go_module example.org/suffix "${release%:*}" <<< "package suffix; func Text() string { return \"${release#*:}\" }"
-done
-go_module example.org/answer v1.0.0 'require example.org/suffix v1.0.0' \
-  <<< 'package answer; import "example.org/suffix"; func Text() string { return "vulnerable" + suffix.Text() }'
+words() { go_module example.org/words "$1" <<< "package words; func Text() string { return \"$2\" }"; }
+words v1.0.0 vulnerable
+go_module example.org/answer v1.0.0 'require example.org/words v1.0.0' \
+  <<< 'package answer; import "example.org/words"; func Text() string { return words.Text() }'
 go_daemon -trimpath
+words v1.1.0 flawed
+words v1.2.0 fixed
 cp bin/goserver released
 supervised goserver
 needs_restart CVE-2099-0001 example.org/answer 1.0.0
@@ -36,7 +37,7 @@ prints 'fails the check `new-version`'
 same_process
 
 failing v1.0.2 false
-advisory CVE-2099-0002 Go example.org/suffix 1.1.0 1.2.0
+advisory CVE-2099-0002 Go example.org/words 1.1.0 1.2.0
 exits 0 suture fix goserver --yes --restart-with respawn --probation 1s --json
 json '[.restarts[].state, .updates[].fates[].state] == ["done", "restart"]'
 answers fixed

@@ -13,7 +13,7 @@ use crate::isolated::Isolated;
 use crate::package::{tool, watched};
 use crate::release::{Packed, Replacement, failed};
 use crate::scratch::Scratch;
-use crate::wrappers::FlagMode;
+use crate::wrappers::{FlagMode, quoted};
 use crate::{BuildError, Builds, Order, artifact, command, environment};
 
 /// The versions of the new build.
@@ -67,11 +67,15 @@ pub(super) fn build(
     versions.write(tree.path())?;
     on_step(&format!("building {} {} with {toolchain}", versions.modules[0].0, versions.modules[0].1));
     let new = watched(&mut |_| (), |watch, _| {
+        // A build loads the module graph lazily, and would ignore what a raised library requires.
+        let (main, release) = &versions.modules[0];
+        let script = format!(
+            "GOWORK=off go get {} && {}",
+            quoted(format!("{main}@{release}").as_ref()),
+            recipe.download(false)
+        );
         let mut download = crate::sandbox::downloader("sh");
-        tool::run(
-            watch,
-            download.args(["-c", &recipe.download(false)]).env("GOTOOLCHAIN", &toolchain).current_dir(&tree),
-        )?;
+        tool::run(watch, download.args(["-c", &script]).env("GOTOOLCHAIN", &toolchain).current_dir(&tree))?;
         let (source, artifact) = (tree.path().canonicalize().map_err(failed)?, recipe.artifact());
         let mut scratch = Scratch::new(
             watch,
