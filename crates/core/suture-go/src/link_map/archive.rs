@@ -98,11 +98,22 @@ pub(super) struct Relocation {
 }
 
 /// What an object says about the target of a relocation.
-#[derive(Debug, Default)]
-pub(super) struct Meant<'d> {
+#[derive(Default)]
+pub(super) struct Meant<'o, 'd> {
     pub(super) name: &'d str,
+    own: Option<Definition<'d>>,
+    /// Those of the same name. A common type has one in every package, so they are read only on demand.
+    others: Option<(&'o Objects<'d>, &'o [Place])>,
+}
+
+impl<'d> Meant<'_, 'd> {
     /// The linker has taken one of them, or has made the symbol itself.
-    pub(super) definitions: Vec<Definition<'d>>,
+    pub(super) fn definitions(&self) -> impl Iterator<Item = Definition<'d>> {
+        let others = self.others.into_iter();
+        let others =
+            others.flat_map(|(objects, places)| places.iter().filter_map(|at| objects.definition(*at)));
+        self.own.into_iter().chain(others.filter(|other| other.abi != STATIC_ABI))
+    }
 }
 
 impl<'d> Objects<'d> {
@@ -158,7 +169,7 @@ impl<'d> Objects<'d> {
     }
 
     /// Follows a link in an object.
-    pub(super) fn meant(&self, from: usize, (package, symbol): Link) -> Option<Meant<'d>> {
+    pub(super) fn meant(&self, from: usize, (package, symbol): Link) -> Option<Meant<'_, 'd>> {
         let (object, symbol) = (self.all.get(from)?, symbol as usize);
         let place = match package {
             BUILTIN => return Some(Meant::default()),
@@ -170,8 +181,8 @@ impl<'d> Objects<'d> {
                 let (name, mut head) = object.head(index)?;
                 let abi = head.u16()?;
                 let own = self.definition((from, index));
-                let others = self.named(name).filter(|other| abi != STATIC_ABI && other.abi != STATIC_ABI);
-                return Some(Meant { name, definitions: own.into_iter().chain(others).collect() });
+                let others = self.by_name.get(name).filter(|_| abi != STATIC_ABI);
+                return Some(Meant { name, own, others: others.map(|places| (self, &places[..])) });
             }
             _ => {
                 let prefix = object.text(&mut Reader::at(object.block(PACKAGES), 8 * package as usize))?;
@@ -179,7 +190,7 @@ impl<'d> Objects<'d> {
             }
         };
         let definition = self.definition(place)?;
-        Some(Meant { name: definition.name, definitions: vec![definition] })
+        Some(Meant { name: definition.name, own: Some(definition), others: None })
     }
 
     fn definition(&self, (index, symbol): Place) -> Option<Definition<'d>> {

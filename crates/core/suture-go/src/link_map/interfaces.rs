@@ -14,9 +14,9 @@ impl<'d> Calls<'d> {
     pub(super) fn add(&mut self, objects: &Objects<'d>, caller: Id, function: &Definition<'d>) {
         for (link, offset) in function.markers().filter(|(_, offset)| *offset != 0) {
             let meant = objects.meant(function.object, link).unwrap_or_default();
-            let is_it = |own: &&Definition<'d>| own.is_type && abi::kind(own.data) == INTERFACE;
-            let Some(kind) = meant.definitions.iter().find(is_it) else { continue };
-            if let Some((first, interface)) = self.0.entry(kind.name).or_insert_with(|| read(objects, kind))
+            let is_it = |own: &Definition<'d>| own.is_type && abi::kind(own.data) == INTERFACE;
+            let Some(kind) = meant.definitions().find(is_it) else { continue };
+            if let Some((first, interface)) = self.0.entry(kind.name).or_insert_with(|| read(objects, &kind))
                 && let Some((.., callers)) =
                     interface.methods.get_mut(offset.wrapping_sub(*first) as usize / REQUIRED_LEN)
                 && callers.last() != Some(&caller)
@@ -37,7 +37,7 @@ fn read<'d>(objects: &Objects<'d>, kind: &Definition<'d>) -> Option<(u64, Interf
     let fields = &relocations[relocations.partition_point(|own| u64::from(own.offset) < first)..];
     let methods = fields.as_chunks().0.iter().map(|fields: &[_; 2]| {
         let [name, signature] = fields.map(|own| objects.meant(kind.object, own.target?));
-        let name = std::str::from_utf8(abi::name_in(name?.definitions.first()?.data)?).ok()?;
+        let name = std::str::from_utf8(abi::name_in(name?.definitions().next()?.data)?).ok()?;
         Some((name, signature?.name, Vec::new()))
     });
     Some((first, Interface { name: kind.name, methods: methods.collect::<Option<_>>()? }))

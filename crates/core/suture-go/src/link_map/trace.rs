@@ -265,25 +265,24 @@ impl<'d> Tracer<'_, 'd> {
         Some(value.wrapping_sub(relocation.addend.cast_unsigned()))
     }
 
-    fn locate(&mut self, meant: &Meant<'d>, address: u64, is_function_data: bool) -> Option<Id> {
+    fn locate(&mut self, meant: &Meant<'_, 'd>, address: u64, is_function_data: bool) -> Option<Id> {
         // The linker's own symbols mark the borders of others, and have their addresses.
-        let has_content = meant.name.is_empty() || meant.definitions.iter().any(|own| own.size > 0);
-        let is_empty = !meant.definitions.is_empty() && meant.definitions.iter().all(|own| own.size == 0);
+        let has_content = meant.name.is_empty() || meant.definitions().any(|own| own.size > 0);
+        let is_empty = meant.definitions().next().is_some() && meant.definitions().all(|own| own.size == 0);
         let is_listed = |symbol: &&suture_elf::Symbol<'_>| symbol.address == address;
         let by_name = self.by_name.get(meant.name).copied().filter(is_listed);
         if let Some(id) = self.listed.get(&address).filter(|_| has_content && !is_empty) {
             return Some(*id);
         }
         let known = meant
-            .definitions
-            .iter()
+            .definitions()
             .find_map(|own| self.placed.get(&(address, own.size, "")).filter(|_| own.size > 0));
         if let Some(id) = known {
             return Some(*id);
         }
-        let fits = |own: &&Definition<'d>| (own.size > 0 || is_empty) && self.has(own, address);
-        if let Some(definition) = meant.definitions.iter().find(fits) {
-            return Some(self.place(*definition, address, is_function_data));
+        let fits = |own: &Definition<'d>| (own.size > 0 || is_empty) && self.has(own, address);
+        if let Some(definition) = meant.definitions().find(fits) {
+            return Some(self.place(definition, address, is_function_data));
         }
         let own_type = if meant.name.is_empty() { self.type_at(address) } else { None };
         own_type.or_else(|| {
@@ -299,11 +298,11 @@ impl<'d> Tracer<'_, 'd> {
 fn form(
     owner: &Definition<'_>,
     relocation: Relocation,
-    meant: &Meant<'_>,
+    meant: &Meant<'_, '_>,
     is_function_data: bool,
 ) -> Option<Form> {
     // Of the runtime's symbols that have no name in objects, a function's data refer only to functions.
-    let is_code = meant.definitions.first().map_or(is_function_data, Definition::is_function);
+    let is_code = meant.definitions().next().map_or(is_function_data, |own| own.is_function());
     Some(match (relocation.size, relocation.is_address) {
         (8, true) => Form::Address,
         (4, true) => Form::Address32,
