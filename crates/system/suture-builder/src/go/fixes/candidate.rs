@@ -13,11 +13,10 @@ use suture_text::page::listed;
 
 use super::trees::{Module, ModulePath, Trees, Versions};
 use super::{source, testing};
-use crate::error::{BuildError, GoError};
+use crate::error::BuildError;
 use crate::go::files::{built_from, is_go};
 use crate::go::modules::{self, STANDARD, number};
-use crate::go::versions::{ModuleChange, Target};
-use crate::module_fix::ModuleFix;
+use crate::go::versions::Target;
 use crate::ports::changes::{Backport, Changes, Port, TestFile, Upstream as _, read, take_of};
 use crate::ports::commits::Repositories;
 use crate::ports::text::Content;
@@ -220,8 +219,8 @@ impl Candidate {
         to: &Version,
         named: &BTreeSet<String>,
     ) -> Result<Self, BuildError> {
-        let (after, unlinked) = required(trees, module, to)?;
-        let before = from.map(|from| required(trees, module, from)).transpose()?.unwrap_or_default().0;
+        let (after, unlinked) = trees.required(module, to)?;
+        let before = from.map(|from| trees.required(module, from)).transpose()?.unwrap_or_default().0;
         let (mut packages, mut files) = (BTreeMap::new(), Vec::new());
         for package in trees.scope(named, &after)? {
             if let Some(version) =
@@ -284,14 +283,6 @@ pub(super) fn newest_go(toolchain: &str, fixes: &[(String, FixLocation)]) -> Opt
     let standard = fixes.iter().filter(|(module, _)| module == "stdlib");
     let versions = standard.flat_map(|(_, fix)| number(STANDARD, &fix.version));
     versions.filter(|version| version.minor == line).max().map(|version| version.to_string())
-}
-
-/// The versions that a release requires of the linked modules, and of the others.
-fn required(trees: &Trees<'_>, module: &str, version: &Version) -> Result<(Versions, Versions), BuildError> {
-    let change = ModuleChange::new(module, None, &modules::spelt(module, version));
-    let change = change.ok_or_else(|| GoError::NotLinked { module: module.escape_debug().to_string() })?;
-    let (changes, ModuleFix { unlinked, .. }) = trees.recipe.with_requirements(&[change])?;
-    Ok((changes.into_iter().map(|change| (change.module, change.to)).collect(), unlinked))
 }
 
 fn changes(

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use semver::Version;
 use suture_advisory::recipe::Releases;
 
 use super::source;
@@ -11,6 +12,7 @@ use crate::error::{BuildError, GoError};
 use crate::go::files::{built_from, go_files, has_go_files, is_go, is_test};
 use crate::go::modules::{STANDARD, fetch, is_path, number, spelt};
 use crate::go::recipe::Recipe;
+use crate::go::versions::ModuleChange;
 use crate::ports::changes::{Changes, Upstream, differing};
 
 /// The modules that have another version than in the program.
@@ -25,6 +27,7 @@ pub(super) struct Trees<'a> {
     pub(super) recipe: Recipe<'a>,
     pub(super) source: Option<&'a Path>,
     fetched: BTreeMap<(String, String), PathBuf>,
+    requirements: BTreeMap<(String, Version), (Versions, Versions)>,
     imports: BTreeMap<PathBuf, BTreeSet<String>>,
 }
 
@@ -49,7 +52,13 @@ impl Upstream for Module<'_, '_> {
 
 impl<'a> Trees<'a> {
     pub(super) fn new(recipe: Recipe<'a>, source: Option<&'a Path>) -> Self {
-        Self { recipe, source, fetched: BTreeMap::new(), imports: BTreeMap::new() }
+        Self {
+            recipe,
+            source,
+            fetched: BTreeMap::new(),
+            requirements: BTreeMap::new(),
+            imports: BTreeMap::new(),
+        }
     }
 
     /// The program's version of a module.
@@ -65,6 +74,24 @@ impl<'a> Trees<'a> {
             self.fetched.insert(key.clone(), fetch(module, &key.1)?);
         }
         Ok(self.fetched[&key].clone())
+    }
+
+    /// The versions that a release requires of the linked modules, and of the others. Many fixes share a release.
+    pub(super) fn required(
+        &mut self,
+        module: &str,
+        version: &Version,
+    ) -> Result<(Versions, Versions), BuildError> {
+        let key = (module.to_owned(), version.clone());
+        if !self.requirements.contains_key(&key) {
+            let change = ModuleChange::new(module, None, &spelt(module, version));
+            let change =
+                change.ok_or_else(|| GoError::NotLinked { module: module.escape_debug().to_string() })?;
+            let (changes, fix) = self.recipe.with_requirements(&[change])?;
+            let linked = changes.into_iter().map(|change| (change.module, change.to)).collect();
+            self.requirements.insert(key.clone(), (linked, fix.unlinked));
+        }
+        Ok(self.requirements[&key].clone())
     }
 
     /// The packages that may have a part of a fix: the named ones, and all that they import.
