@@ -366,7 +366,7 @@ impl Driver {
                     if !process.old_code.is_empty() && self.looks.iter().all(|(_, own)| *own != pid) {
                         self.looks.push((self.now() + pause, pid));
                     }
-                    seen.push(process);
+                    seen.push(*process);
                 }
                 Look::Gone => self.lose(pid),
                 // It may still have a patch, so the server must not be told that it has none.

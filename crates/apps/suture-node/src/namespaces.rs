@@ -1,6 +1,7 @@
 //! Tells the sandboxes of `suture` from the services of a node.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 
 use suture_os::process;
 
@@ -12,10 +13,14 @@ pub(crate) fn is_rehearsed(pid: i32) -> bool {
 /// Whether `suture` has started a process in a network of its own, as it does for a rehearsal or a build.
 pub(crate) fn is_sandboxed(pid: i32) -> bool {
     const DEPTH_MAX: usize = 64;
-    let network = |pid: i32| fs::read_link(format!("{}/ns/net", directory(pid))).ok();
     let ancestors = std::iter::successors(Some(pid), |pid| Some(process::Stat::of(*pid).ok()?.parent));
     let mut starters = ancestors.take(DEPTH_MAX).filter(|pid| process::name(*pid) == "suture");
     starters.any(|starter| network(starter).zip(network(pid)).is_some_and(|(outer, inner)| outer != inner))
+}
+
+/// The inode of the network namespace of a process.
+pub(crate) fn network(pid: i32) -> Option<u64> {
+    fs::metadata(format!("{}/ns/net", directory(pid))).ok().map(|namespace| namespace.ino())
 }
 
 /// After `pthread_exit` in `main`, only the other threads have descriptors and namespaces.

@@ -9,6 +9,8 @@ use suture_host::Failure;
 use suture_host::engine::engine;
 use suture_host::processes;
 
+use crate::namespaces::network;
+
 /// The suffix that the kernel adds to the path of a removed or replaced program.
 const DELETED: &str = " (deleted)";
 /// The capacity of the build-id cache. A full cache is cleared.
@@ -20,7 +22,7 @@ type FileKey = (u64, u64, i64, i64);
 /// The result of examining a process.
 pub(crate) enum Look {
     /// It runs a wanted build or has a patch.
-    Seen(Process),
+    Seen(Box<Process>),
     /// It has neither, or can't be examined.
     Unseen,
     /// It has ended.
@@ -50,7 +52,7 @@ impl Observer {
         let build = self.build_of_program(pid)?;
         // Without a stamp, the process is examined again when events are lost.
         self.known.insert(pid, Vec::new());
-        let origin = || Origin { arguments: arguments(pid), ..Origin::default() };
+        let origin = || Origin { arguments: arguments(pid), network: network(pid), ..Origin::default() };
         is_wanted(&build).then(|| Process { origin: origin(), ..process(pid, vec![build], Vec::new()) })
     }
 
@@ -103,11 +105,11 @@ impl Observer {
         if patches.is_empty() && !builds.iter().any(|build| is_wanted(build)) {
             return Look::Unseen;
         }
-        Look::Seen(Process {
+        Look::Seen(Box::new(Process {
             origin: origin(pid),
             old_code: target.old_code,
             ..process(pid, builds, patches)
-        })
+        }))
     }
 
     /// Whether a process may use a wanted build, judged by its mapped files alone. This saves
@@ -212,6 +214,7 @@ fn origin(pid: i32) -> Origin {
         parent: suture_os::process::forked_from(pid).filter(|parent| file_key(*parent) == file_key(pid)),
         age: suture_os::process::age(pid).unwrap_or_default(),
         arguments: arguments(pid),
+        network: network(pid),
     }
 }
 

@@ -165,6 +165,8 @@ pub struct Origin {
     pub age: Duration,
     /// A hash of its arguments, unless it has overwritten them.
     pub arguments: Option<u64>,
+    /// The inode of its network namespace.
+    pub network: Option<u64>,
 }
 
 impl Bundle {

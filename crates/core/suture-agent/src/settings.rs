@@ -94,7 +94,7 @@ pub struct PatchRule {
     /// Whether the patch is applied although checks fail without it.
     pub rescue: bool,
     /// Whether its processes are members of a consensus group, if the settings say so.
-    consensus: Option<bool>,
+    pub(crate) consensus: Option<bool>,
     /// The health checks that run during probation.
     pub checks: Vec<Check>,
     /// How the data of these processes is saved before a patch, in a fleet.

@@ -1,6 +1,6 @@
 //! Reads the state of one assignment from the agent: what runs, and what is in the way.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use suture_fleet_api::node::PatchReport;
 use suture_rollout::{Desired, Observed};
@@ -196,7 +196,10 @@ impl<'a> View<'a> {
             );
         }
         if bundle.method.is_update() {
-            return self.withheld().or_else(|| self.obstacle_to_update());
+            return self
+                .withheld()
+                .or_else(|| self.uncounted_members())
+                .or_else(|| self.obstacle_to_update());
         }
         let is_begun = self.assigned.phase == Phase::Started && !self.assigned.work.awaits_store;
         self.withheld()
@@ -205,6 +208,25 @@ impl<'a> View<'a> {
             .or_else(|| self.obstacle_to_replace())
             .or_else(|| self.overlap())
             .or_else(|| self.obstacle_to_start(bundle).filter(|_| !is_begun))
+    }
+
+    /// An order is for all processes of the node, so a member without a `[[group]]` would change outside the group's margin.
+    fn uncounted_members(self) -> Option<String> {
+        let tables = self.agent.settings.as_ref()?.groups.len();
+        let may_vote = |&(bundle, known): &(&Bundle, &TrackedProcess)| {
+            known.process.origin.parent.is_none()
+                && self.agent.rule(bundle, known).is_some_and(|rule| rule.consensus != Some(false))
+        };
+        let mut networks = BTreeMap::<_, BTreeSet<_>>::new();
+        for (_, TrackedProcess { process, .. }) in self.concerned().filter(may_vote) {
+            networks.entry(&process.name).or_default().extend(process.origin.network);
+        }
+        let (name, all) = networks.into_iter().find(|(_, all)| tables > 0 && all.len() > tables)?;
+        Some(format!(
+            "{name} runs in {} network namespaces, and the node's settings have only {tables} [[group]]; add one for each \
+             member, or set `consensus = false` in its [[patch]]",
+            all.len()
+        ))
     }
 
     /// Why a process would lose another fix if it got this one.
@@ -233,6 +255,7 @@ impl<'a> View<'a> {
         }
         let base = self.unprotected().find_map(|(_, known)| bundle.missing_base(&known.process));
         base.map(|base| format!("its base patch {base} is not applied"))
+            .or_else(|| self.uncounted_members())
             .or_else(|| self.member.unstored.clone())
     }
 

@@ -101,3 +101,28 @@ fn switching_off_does_not_wait_for_a_hand_over() {
     node.pass(0);
     assert_eq!(node.done, ["hand over", "apply a", "off a", "hand over"]);
 }
+
+#[test]
+fn a_node_with_more_containers_than_members_is_not_ready() {
+    let (both, no_member) = (format!("{ETCD}{ETCD}"), format!("consensus = false\n{ETCD}"));
+    for (settings, networks, is_ready) in [
+        (ETCD, [1, 2], false),
+        (ETCD, [1, 1], true),
+        (&both, [1, 2], true),
+        (&no_member, [1, 2], true),
+        ("", [1, 2], true),
+    ] {
+        let mut node = Node::new(settings);
+        for (pid, network) in (7..).zip(networks) {
+            node.start(pid, "web", "old");
+            node.processes.get_mut(&pid).unwrap().origin.network = Some(network);
+        }
+        node.restart();
+        node.order(&[("a", 1, On)]);
+        assert_eq!(
+            (node.report("a").ready, node.state("a").1 == Observed::On),
+            (is_ready, is_ready),
+            "{settings}"
+        );
+    }
+}

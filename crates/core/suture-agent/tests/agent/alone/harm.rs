@@ -8,7 +8,7 @@ use super::{OLD, Simulation, bundle, settings};
 
 const LONG: &str = "probation = '1000h'\n";
 const CHECK: &str = "probation = '1000h'\nstartup = '20s'\n[[patch.check]]\ntcp = 'x'\n";
-const SERVE: Origin = Origin { parent: None, age: Duration::ZERO, arguments: Some(1) };
+const SERVE: Origin = Origin { parent: None, age: Duration::ZERO, arguments: Some(1), network: None };
 const TEST: Origin = Origin { arguments: Some(2), ..SERVE };
 const WORKER: Origin = Origin { parent: Some(1), ..SERVE };
 
@@ -159,7 +159,7 @@ fn a_service_that_fails_at_each_start_is_found_behind_a_test_a_fork_or_another_i
     };
     for start in [after_a_test, as_daemon] {
         let mut sim = Simulation::serving(LONG);
-        sim.begin(9, Origin { age: Duration::from_hours(1), arguments: Some(9), parent: None });
+        sim.begin(9, Origin { age: Duration::from_hours(1), arguments: Some(9), ..SERVE });
         sim.end(1, End::Well);
         for _ in 0..3 {
             start(&mut sim);
