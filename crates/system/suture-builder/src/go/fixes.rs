@@ -57,7 +57,7 @@ impl<'a> GoFixes<'a> {
     ) -> Self {
         let (mut trees, mut announced) = (Trees::new(recipe, source), BTreeSet::new());
         let (mut options, mut settled, mut git) = (Vec::new(), Vec::new(), Repositories::default());
-        let mut lacks_source = vec![false; fixes.len()];
+        let (mut lacks_source, mut compared) = (vec![false; fixes.len()], candidate::Compared::new());
         let newest_go = candidate::newest_go(recipe.info.toolchain(), fixes);
         for ((module, fix), lacks_source) in fixes.iter().zip(&mut lacks_source) {
             if announced.insert((module, &fix.version)) {
@@ -66,8 +66,16 @@ impl<'a> GoFixes<'a> {
             let found = if fix.is_folded && trees.never_uses(&fix.functions) {
                 Err(FixState::Unused)
             } else {
-                Candidate::all(&mut trees, module, fix, newest_go.as_deref(), &mut git, lacks_source)
-                    .map_err(FixState::Refused)
+                Candidate::all(
+                    &mut trees,
+                    &mut compared,
+                    module,
+                    fix,
+                    newest_go.as_deref(),
+                    &mut git,
+                    lacks_source,
+                )
+                .map_err(FixState::Refused)
             };
             settled.push(found.as_ref().err().cloned());
             options.push(found.unwrap_or_default());

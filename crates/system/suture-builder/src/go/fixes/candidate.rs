@@ -2,6 +2,7 @@
 
 mod toolchain;
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -73,11 +74,15 @@ pub(super) struct FileChange {
     pub(super) declarations: BTreeMap<String, u64>,
 }
 
+/// The changes of each package between two versions. Many fixes share a release, and with it the contents of its files.
+pub(super) type Compared = BTreeMap<(ModulePath, Option<String>, String), Vec<FileChange>>;
+
 impl Candidate {
     /// The candidates for a fix, the best first, or why there is none. Sets `lacks_source` if a later attempt may find more.
     /// `newest_go` is the result of [`newest_go`].
     pub(super) fn all(
         trees: &mut Trees<'_>,
+        compared: &mut Compared,
         module: &str,
         fix: &FixLocation,
         newest_go: Option<&str>,
@@ -98,18 +103,18 @@ impl Candidate {
         }
         let has_idle_commits = matches!(&picked, Ok(Some(picked)) if picked.files.is_empty());
         // The candidates below report a release that can't be fetched.
-        if let Ok(Some(why)) = toolchain::as_fix(trees, module, fix, has_idle_commits) {
+        if let Ok(Some(why)) = toolchain::as_fix(trees, compared, module, fix, has_idle_commits) {
             return Err(why);
         }
-        let upgrade = Self::upgrade(trees, module, &fix.version, &fix.packages);
+        let upgrade = Self::upgrade(trees, compared, module, &fix.version, &fix.packages);
         if matches!(&upgrade, Ok(Some(upgrade)) if upgrade.files.is_empty()) {
             return Err(unchanged);
         }
         *lacks_source = is_missing(&picked);
         let newest = newest_go
             .filter(|_| module == STANDARD && matches!(upgrade, Ok(Some(_))))
-            .map_or(Ok(None), |newest| Self::upgrade(trees, module, newest, &fix.packages));
-        let mut ports = [upgrade, Self::backport(trees, module, fix)];
+            .map_or(Ok(None), |newest| Self::upgrade(trees, compared, module, newest, &fix.packages));
+        let mut ports = [upgrade, Self::backport(trees, compared, module, fix)];
         // Several releases of a module seldom go live. The named functions show that the last one has the fix.
         if module != STANDARD && !fix.functions.is_empty() {
             ports.reverse();
@@ -117,7 +122,7 @@ impl Candidate {
         let mut all = vec![Ok(picked.unwrap_or_default()), newest];
         all.extend(ports);
         if module != STANDARD && !fix.packages.is_empty() {
-            all.push(Self::upgrade(trees, module, &fix.version, &BTreeSet::new()));
+            all.push(Self::upgrade(trees, compared, module, &fix.version, &BTreeSet::new()));
         }
         *lacks_source |= all.iter().any(is_missing);
         let why = all.iter().find_map(|result| result.as_ref().err()).map(ToString::to_string);
@@ -184,6 +189,7 @@ impl Candidate {
 
     fn upgrade(
         trees: &mut Trees<'_>,
+        compared: &mut Compared,
         module: &str,
         to: &str,
         named: &BTreeSet<String>,
@@ -193,16 +199,21 @@ impl Candidate {
         if module == STANDARD && to.minor != number(module, &trees.running(module)?)?.minor {
             return Ok(None);
         }
-        Self::between(trees, module, None, &to, named).map(Some)
+        Self::between(trees, compared, module, None, &to, named).map(Some)
     }
 
-    fn backport(trees: &mut Trees<'_>, module: &str, fix: &FixLocation) -> Result<Option<Self>, BuildError> {
+    fn backport(
+        trees: &mut Trees<'_>,
+        compared: &mut Compared,
+        module: &str,
+        fix: &FixLocation,
+    ) -> Result<Option<Self>, BuildError> {
         let Some(release) = &fix.release else { return Ok(None) };
         let (release, running) = (number(module, release)?, number(module, &trees.running(module)?)?);
         let Some(before) = modules::previous(module, &release)?.filter(|before| *before > running) else {
             return Ok(None);
         };
-        let found = Self::between(trees, module, Some(&before), &release, &fix.packages)?;
+        let found = Self::between(trees, compared, module, Some(&before), &release, &fix.packages)?;
         // An advisory may name a later release than the one that made the fix.
         let has_fix = |file: &FileChange| {
             fix.functions.is_empty()
@@ -214,6 +225,7 @@ impl Candidate {
 
     fn between(
         trees: &mut Trees<'_>,
+        compared: &mut Compared,
         module: &str,
         from: Option<&Version>,
         to: &Version,
@@ -226,7 +238,13 @@ impl Candidate {
             if let Some(version) =
                 after.get(&package.0).filter(|version| before.get(&package.0) != Some(version))
             {
-                files.extend(changes(trees, &package, [&before, &after])?);
+                files.extend_from_slice(
+                    match compared.entry((package.clone(), before.get(&package.0).cloned(), version.clone()))
+                    {
+                        Entry::Occupied(known) => known.into_mut(),
+                        Entry::Vacant(place) => place.insert(changes(trees, &package, [&before, &after])?),
+                    },
+                );
                 packages.insert(package, number(module, version)?);
             }
         }
@@ -301,8 +319,9 @@ fn changes(
     };
     let mut files = Vec::new();
     for path in names.iter().map(|name| directory.join(name)).filter(is_built) {
-        let [running, old, new] = sides.each_ref().map(|tree| read(tree, &path));
+        let [old, new] = [&sides[1], &sides[2]].map(|tree| read(tree, &path));
         if old != new || target.changes_meaning(&path) {
+            let running = if sides[0] == sides[1] { old.clone() } else { read(&sides[0], &path) };
             files.push(FileChange::new(trees, owner.clone(), path, &sides[2], [running, old, new]));
         }
     }

@@ -7,7 +7,7 @@ use semver::Version;
 use suture_advisory::incoming::FixLocation;
 
 use super::super::trees::{Trees, Versions};
-use super::{Candidate, FileChange};
+use super::{Candidate, Compared, FileChange};
 use crate::error::BuildError;
 use crate::go::files::is_go;
 use crate::go::modules::{self, STANDARD, number};
@@ -17,6 +17,7 @@ use crate::go::modules::{self, STANDARD, number};
 /// `has_idle_commits` says that the commits which the advisory names change no code.
 pub(super) fn as_fix(
     trees: &mut Trees<'_>,
+    compared: &mut Compared,
     module: &str,
     fix: &FixLocation,
     has_idle_commits: bool,
@@ -38,7 +39,7 @@ pub(super) fn as_fix(
     if wanted_by(trees, before.as_ref().unwrap_or(&running))?.is_some_and(|earlier| earlier >= raised) {
         return Ok(None);
     }
-    let change = Candidate::between(trees, module, before.as_ref(), &release, &fix.packages)?;
+    let change = Candidate::between(trees, compared, module, before.as_ref(), &release, &fix.packages)?;
     Ok((has_idle_commits || change.files.iter().all(only_names_release)).then(|| {
         format!(
             "the fix in {module} v{release} is a build with Go {raised}, and a patch keeps the program's toolchain"
