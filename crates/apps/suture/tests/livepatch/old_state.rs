@@ -30,6 +30,14 @@ fn results_that_stay_in_use_are_found_with_gcc_and_clang() {
 }
 
 #[test]
+fn a_result_that_is_still_computed_but_no_longer_stored_stays_in_use() {
+    for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
+        let report = Pair::build("c/dropped_result.c", compiler).diff();
+        assert_eq!(report["already_run"][0]["function"], "open_session", "{compiler}");
+    }
+}
+
+#[test]
 fn results_that_stay_in_use_are_found_in_cpp_programs() {
     lists_the_stale(&Pair::build("cpp/old_state.cpp", "g++ -O2"), 8);
 }

@@ -171,36 +171,6 @@ impl Version<'_, '_> {
     }
 }
 
-/// Removes constants that have got into an old output only because the compiler reuses a slot of the frame.
-///
-/// Such an output mixes the results of several calls. The new one lacks some of them, although both versions make those
-/// calls equally often, and it has no other constants instead.
-pub(super) fn drop_strays(before: &mut Outputs, after: &Outputs, versions: [Version<'_, '_>; 2]) {
-    let calls = |version: Version<'_, '_>, name: &str| {
-        version
-            .program
-            .graph(version.function)
-            .calls
-            .keys()
-            .filter(|site| version.callee(**site) == name)
-            .count()
-    };
-    let is_still_called = |constant: &Constant| {
-        let Constant::Named(name) = constant else { return false };
-        let [old, new] = versions.map(|version| calls(version, name));
-        old == new && old > 0
-    };
-    let is_named = |constant: &&Constant| matches!(constant, Constant::Named(_));
-    for (key, was) in before {
-        let Some(is) = after.get(key).filter(|is| is.constants.is_subset(&was.constants)) else { continue };
-        let mut lost = was.constants.difference(&is.constants).filter(is_named).peekable();
-        if lost.peek().is_some() && lost.all(is_still_called) && is.constants.iter().any(|own| is_named(&own))
-        {
-            was.constants.clone_from(&is.constants);
-        }
-    }
-}
-
 /// The sinks in which one plain constant gives way to another, as when a default changes, each with its offset.
 pub(super) fn defaults(before: &Outputs, after: &Outputs, new: Version<'_, '_>) -> Vec<(Sink, i64)> {
     let Version { program, function, .. } = new;

@@ -8,7 +8,7 @@ use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search};
 use super::lazy::{self, Region};
 use super::library;
-use super::outputs::{Constant, Outputs, Sink, Version, defaults, differing, drop_strays};
+use super::outputs::{Constant, Outputs, Sink, Version, defaults, differing};
 use super::phases::{Paths, Phase, Phases};
 use super::values::Source;
 use crate::side::EntityId;
@@ -40,8 +40,7 @@ impl Change<'_, '_> {
         if let Some(stale) = self.early().or_else(|| self.lazy()).or_else(|| self.applied()) {
             return Some(stale);
         }
-        let (mut before, after) = (self.old.outputs(&|_| true), self.new.outputs(&|_| true));
-        drop_strays(&mut before, &after, [self.old, self.new]);
+        let (before, after) = (self.old.outputs(&|_| true), self.new.outputs(&|_| true));
         let sinks = differing(&before, &after, self.new);
         let initialises =
             has_new_layout && sinks.keys().any(|sink| matches!(sink, Sink::Allocation | Sink::Argument(_)));
