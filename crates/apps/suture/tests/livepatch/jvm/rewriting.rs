@@ -157,7 +157,7 @@ class Rules { «|static String verdict() { return Words.SHUT.toLowerCase(); }» 
 // app/Words
 «|class Words { static String SHUT = "SHUT"; }»
 // app/Other
-class Other { static String version = "«1|2»"; static String name() { return " «old|new»"; } }
+class Other { static String version = "«1|2»"; static String name() { return " «old|new» " + version; } }
 "#;
     let pair = jars(RELEASE, 8);
     assert_eq!(pair.try_diff(&[]).json["refusals"][0]["code"], "init-changed");
@@ -165,5 +165,5 @@ class Other { static String version = "«1|2»"; static String name() { return "
     assert_eq!(pair.try_diff(&["--class", "app.Gate"]).exit, Some(0));
     let mut target = start(INSTALLED, &pair.old, &[]);
     done(&pair, &["apply"], &target);
-    assert_eq!(target.ask("check"), "shut old");
+    assert_eq!(target.ask("check"), "shut old 1");
 }
