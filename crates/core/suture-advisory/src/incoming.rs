@@ -51,6 +51,8 @@ pub struct Published {
     pub blames_toolchain: bool,
     /// Its links to the changes of its fix.
     pub fix_links: Vec<String>,
+    /// Its link to the same advisory in the project's repository.
+    pub announcement: Option<Review>,
 }
 
 impl Published {

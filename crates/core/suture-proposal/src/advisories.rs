@@ -3,7 +3,9 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_advisory::incoming::{FixLink, FixLocation, Import, Package, Published, Standing, compare};
+use suture_advisory::incoming::{
+    FixLink, FixLocation, Import, Package, Published, Review, Standing, compare,
+};
 use suture_advisory::recipe::Recipe;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, Linked, LoadedFile};
@@ -31,6 +33,7 @@ struct Entry {
     package: Package,
     /// `None` stands for a part of the fix that can't be found.
     commits: Vec<Option<FixLink>>,
+    announcement: Option<Review>,
     blames_toolchain: bool,
 }
 
@@ -115,6 +118,7 @@ impl Advisories {
                 ids: ids.clone(),
                 commits: advisory.fix_links.iter().map(|url| FixLink::of(url, &package.name)).collect(),
                 package,
+                announcement: advisory.announcement.clone(),
                 blames_toolchain: advisory.blames_toolchain,
             };
             self.entries.entry(Self::key(&entry.package.name)).or_default().push(entry);
@@ -355,6 +359,11 @@ impl<'a> History<'a> {
             version,
             release: is_sound.then_some(release),
             packages: imports().map(|import| import.path.clone()).collect(),
+            announcement: self.entries[id].iter().find_map(|entry| entry.announcement.clone()),
+            receivers: symbols
+                .clone()
+                .filter_map(|symbol| Some(symbol.split_once('.')?.0.to_owned()))
+                .collect(),
             functions: symbols.filter_map(|symbol| symbol.rsplit('.').next()).map(str::to_owned).collect(),
             // A patch can have a fix of the standard library itself.
             needs_toolchain: self.ecosystem == "Go"

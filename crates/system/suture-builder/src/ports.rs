@@ -65,6 +65,10 @@ pub trait Ports {
     fn report(&mut self, trial: &BTreeSet<usize>, complaints: &[Complaint]);
     /// Whether a comparison names a changed function in the files of this change.
     fn shows_in(&self, change: usize, report: &Report) -> bool;
+    /// Whether a change edits functions that the advisory of a fix names, and the program has none of those.
+    fn mends_only_absent(&self, _fix: usize, _change: usize) -> bool {
+        false
+    }
     /// The tests that a change adds, and then those that it alters.
     fn tests(&self, change: usize) -> Vec<Test>;
     /// Runs tests of one suite on the source with these changes. No test starts after the deadline.

@@ -8,6 +8,9 @@ use crate::recipe::{Commit, is_inner_path};
 
 const GERRIT: &str = "https://go-review.googlesource.com/c/";
 const GITHUB: &str = "https://github.com/";
+const PULL: (&str, &str) = (GITHUB, "/pull/");
+const ADVISORY: (&str, &str) = (GITHUB, "/security/advisories/");
+const CHANGE: (&str, &str) = (GERRIT, "/+/");
 
 /// One change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,13 +22,14 @@ pub enum FixLink {
     Review(Review),
 }
 
-/// A pull request on GitHub, or a change in Go's Gerrit. The messages of its commits have its number.
+/// A pull request or a project's advisory on GitHub, or a change in Go's Gerrit. The messages of its commits name it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Review {
     project: String,
-    number: u32,
-    is_pull: bool,
+    name: String,
+    /// The parts of its link before and after the project.
+    form: (&'static str, &'static str),
 }
 
 impl FixLink {
@@ -36,20 +40,29 @@ impl FixLink {
             Some(number) => format!("{GERRIT}{}/+/{number}", component.strip_prefix("golang.org/x/")?),
             None => url.to_owned(),
         };
-        url.clone().try_into().map(Self::Commit).or_else(|_| url.try_into().map(Self::Review)).ok()
+        // The commits that name an advisory need not be its whole fix.
+        let review = Review::try_from(url.clone()).ok().filter(|review| review.form != ADVISORY);
+        url.try_into().map(Self::Commit).ok().or(review.map(Self::Review))
     }
 }
 
 impl Review {
     /// The address of its repository.
     pub fn repository(&self) -> String {
-        format!("{}{}", if self.is_pull { GITHUB } else { "https://go.googlesource.com/" }, self.project)
+        format!(
+            "{}{}",
+            if self.form.0 == GITHUB { GITHUB } else { "https://go.googlesource.com/" },
+            self.project
+        )
     }
 
     /// Whether a commit with this message has merged it.
     pub fn is_merged_by(&self, message: &str) -> bool {
-        let (subject, number) = (message.lines().next().unwrap_or_default(), self.number);
-        if self.is_pull {
+        let (subject, number) = (message.lines().next().unwrap_or_default(), &self.name);
+        if self.form == ADVISORY {
+            subject.contains(number)
+                || message.lines().any(|line| line.starts_with("Fixes") && line.contains(number))
+        } else if self.form == PULL {
             // A number in the middle may only mention it.
             let mut numbers = subject.split_whitespace().rev().take_while(|word| word.starts_with("(#"));
             subject.starts_with(&format!("Merge pull request #{number} "))
@@ -66,21 +79,22 @@ impl TryFrom<String> for Review {
     fn try_from(url: String) -> Result<Self, Self::Error> {
         let read = |(start, middle)| {
             let (project, rest) = url.trim().strip_prefix(start)?.split_once(middle)?;
-            let number = rest.split(['/', '#', '?']).next()?.parse().ok()?;
-            is_inner_path(project).then(|| Self {
+            let name = rest.split(['/', '#', '?']).next()?;
+            let is_valid =
+                if middle == ADVISORY.1 { name.starts_with("GHSA-") } else { name.parse::<u32>().is_ok() };
+            (is_valid && is_inner_path(project)).then(|| Self {
                 project: project.to_owned(),
-                number,
-                is_pull: start == GITHUB,
+                name: name.to_owned(),
+                form: (start, middle),
             })
         };
-        [(GITHUB, "/pull/"), (GERRIT, "/+/")].into_iter().find_map(read).ok_or("it is no link to a review")
+        [PULL, ADVISORY, CHANGE].into_iter().find_map(read).ok_or("it is no link to a review")
     }
 }
 
 impl fmt::Display for Review {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (start, middle) = if self.is_pull { (GITHUB, "pull") } else { (GERRIT, "+") };
-        write!(f, "{start}{}/{middle}/{}", self.project, self.number)
+        write!(f, "{}{}{}{}", self.form.0, self.project, self.form.1, self.name)
     }
 }
 

@@ -21,6 +21,9 @@ pub struct FixLocation {
     /// Their vulnerable functions and methods, without receivers. Without any, all may be vulnerable.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub functions: BTreeSet<String>,
+    /// The types of those methods.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub receivers: BTreeSet<String>,
     /// Whether the program names no code of the module, so that only its source shows which functions it uses.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_folded: bool,
@@ -30,6 +33,9 @@ pub struct FixLocation {
     /// The commits that its advisories refer to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commits: Vec<FixLink>,
+    /// The advisory in the project's repository, which commits may name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announcement: Option<super::Review>,
     /// The recipe for the running version. It takes the place of all other sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<Recipe>,

@@ -237,6 +237,15 @@ fn link_to_fix(reference: &Value) -> Option<&str> {
     (reference["type"] == "FIX" || reference["type"] == "WEB" && url.contains("/commit")).then_some(url)
 }
 
+fn announcement(file: &Value) -> Option<super::Review> {
+    let mut ids = items(&file["aliases"]).chain([&file["id"]]).map(text);
+    let url = ids.find_map(|id| {
+        let mut urls = items(&file["references"]).map(|reference| text(&reference["url"]));
+        urls.find(|url| url.ends_with(&format!("/security/advisories/{id}")))
+    })?;
+    url.to_owned().try_into().ok()
+}
+
 /// Finds words such as `Go runtime` and `Golang's standard library`. No field of OSV says this.
 fn blames_toolchain(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
@@ -278,6 +287,7 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
         fixed: fixed.map(|event| event.version().to_owned()).collect(),
         packages: if is_void { Vec::new() } else { packages },
         blames_toolchain: blames_toolchain(text(&file["summary"])),
+        announcement: announcement(file),
         fix_links: items(&file["references"]).filter_map(link_to_fix).map(str::to_owned).collect(),
         ..Published::default()
     };

@@ -53,6 +53,8 @@ pub(super) struct Search<'p> {
     pub(super) placing: BTreeSet<Id<'p>>,
     /// The changed methods whose results a bound has kept from being followed to their end, each with the last method.
     unfinished: BTreeSet<(Id<'p>, Id<'p>)>,
+    /// Whether verdicts were still being passed on in the last round.
+    is_exhausted: bool,
     stored: BTreeSet<Stored<'p>>,
     /// For each field, the methods that combine or compare it in another way than before.
     readers: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
@@ -96,6 +98,7 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
         all.extend(actions);
         // The callers of methods that only check their input in another way, and those of the others.
         let mut next = [BTreeSet::new(), BTreeSet::new()];
+        let mut unbounded = BTreeSet::new();
         for (method, depth, effects) in all {
             // A method that only hands out a setting or a result adds no distance, however many of them pass it on.
             let changes_result = effects.changes_result;
@@ -142,16 +145,22 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                 let is_followed = above <= CALLER_DEPTH || changes_result && callers.len() <= FEW_CALLERS;
                 takers
                     .push((causes.iter().map(|cause| (*cause, method)).collect::<Vec<_>>(), callers.clone()));
-                for caller in callers.into_iter().filter(|_| is_followed) {
+                if causes.iter().any(|cause| passes_verdict(*cause, method)) {
+                    let takes =
+                        |caller: &&Id<'_>| passes_verdict(method, **caller) || may_store(program, **caller);
+                    unbounded.extend(callers.iter().filter(takes).copied());
+                }
+                for caller in callers.into_iter().filter(|caller| is_followed || unbounded.contains(caller)) {
                     next[usize::from(changes_values)].insert(caller);
                     depths.entry(caller).and_modify(|known| *known = above.min(*known)).or_insert(above);
                 }
             }
         }
         for callers in next.iter_mut().filter(|callers| callers.len() > callers_max) {
-            callers.retain(|caller| may_store(program, *caller));
+            callers.retain(|caller| unbounded.contains(caller) || may_store(program, *caller));
         }
         pending = &next[0] | &next[1];
+        search.is_exhausted = round == ROUNDS_MAX && !unbounded.is_empty();
         let cut =
             takers.into_iter().filter(|(_, callers)| round == ROUNDS_MAX || !callers.is_subset(&pending));
         search.unfinished.extend(cut.flat_map(|(causes, _)| causes));
@@ -167,7 +176,9 @@ pub(super) fn describe(program: &Program<'_>, search: &Search<'_>, findings: &mu
         let (symbol, why) = (names::member(class, name), "has too many callers to follow all its results");
         // A plain value is a setting. An object such as a parser is one only until it has met input, and yields accepted data.
         let is_plain = class_of(split(descriptor).1).is_none_or(|result| result.starts_with("java/"));
-        if lacks_input(cause) && (is_plain || lacks_input(last)) {
+        if lacks_input(cause) && (is_plain || lacks_input(last))
+            || search.is_exhausted && passes_verdict(cause, last)
+        {
             findings.expose_if(vec![Fact::Initialised(shown(class))], &symbol, why);
         } else {
             findings.notes.insert(format!("{symbol} {why}; rehearse with a probe on old objects"));
@@ -242,6 +253,12 @@ fn callers<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let users =
         users.flat_map(|user| if program.is_kept(user.0) { vec![user] } else { program.users(user.0) });
     users.map(|(user, _)| user).filter(|user| program.is_kept(*user)).collect()
+}
+
+/// Whether two methods return the same primitive type, so that one may pass on the verdict or the number of the other.
+fn passes_verdict(one: Id<'_>, other: Id<'_>) -> bool {
+    let [result, theirs] = [one, other].map(|method| split(method[2]).1);
+    result == theirs && result.len() == 1 && result != "V"
 }
 
 fn may_store(program: &Program<'_>, caller: Id<'_>) -> bool {

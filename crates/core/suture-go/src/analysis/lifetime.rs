@@ -10,7 +10,7 @@ use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
 use crate::names;
 
-/// How many calls and returns a verdict is followed through, or a value that may not be the changed one.
+/// How many calls and returns parsed input is followed through, or a value that may not be the changed one.
 const DISTANCE_MAX: usize = 5;
 /// How many of those may be nested calls.
 const DESCENT_MAX: usize = 2;
@@ -61,6 +61,8 @@ struct Context {
     distance: usize,
     /// Whether the value is the changed one or holds it. Any field of such an object, for example, may be another.
     is_certain: bool,
+    /// Whether it is a verdict or a number of the changed function, or the entry of a cache with it, and nothing derived.
+    is_plain: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -91,6 +93,7 @@ impl<'a, 'd> Search<'a, 'd> {
             let context = Context::start(function, *change).doubtful_if(
                 is_transformed(analysis, function, output) || is_piece(analysis, function, output),
             );
+            let context = Context { is_plain: is_plain(analysis, function, output), ..context };
             match output.sink {
                 Sink::Variable(_) | Sink::Field(_) => search.stored(&context, output.at),
                 Sink::Argument(..) | Sink::Indirect(..) => search.passed(&context, output.at, output.place),
@@ -120,6 +123,7 @@ impl<'a, 'd> Search<'a, 'd> {
                 context.function,
                 context.change,
                 context.is_certain,
+                context.is_plain,
                 context.calls.last().copied(),
                 lead,
             )) {
@@ -414,15 +418,19 @@ impl<'a, 'd> Search<'a, 'd> {
 
 impl Context {
     fn start(function: Id, change: Change) -> Self {
-        Self { function, change, calls: Vec::new(), distance: 0, is_certain: true }
+        Self { function, change, calls: Vec::new(), distance: 0, is_certain: true, is_plain: false }
     }
 
     fn doubtful_if(&self, is_doubtful: bool) -> Self {
-        Self { is_certain: self.is_certain && !is_doubtful, ..self.clone() }
+        Self {
+            is_certain: self.is_certain && !is_doubtful,
+            is_plain: self.is_plain && !is_doubtful,
+            ..self.clone()
+        }
     }
 
     fn is_unlimited(&self) -> bool {
-        self.is_certain && self.change == Change::Computed
+        self.is_plain || self.is_certain && self.change == Change::Computed
     }
 
     /// A cache answers in place of the function, so any change of that counts.
@@ -448,6 +456,16 @@ fn is_transformed(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>
     let is_call = |input: &Input<'_>| matches!(input, Input::Symbol(name) if !names::is_runtime(name) && analysis.program.find(name, false).is_some_and(|id| analysis.is_function(id)));
     output.inputs.iter().any(|input| matches!(input, Input::Parameter(_)))
         && (names::is_standard(analysis.name(function)) || output.inputs.iter().any(is_call))
+}
+
+/// Whether an output is a truth value or a number that a function outside the standard library returns.
+fn is_plain(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
+    let is_scalar = |kind: &str| {
+        ["bool", "int", "uint", "float", "time.Duration"].contains(&kind.trim_end_matches(char::is_numeric))
+    };
+    let results = || passing::typed(analysis.program, function, true);
+    !names::is_standard(analysis.name(function))
+        && matches!(output.sink, Sink::Result(place) if results().iter().any(|(own, kind)| *own == place && is_scalar(kind)))
 }
 
 /// Whether an output is a token or the unread rest of a parser that takes bytes and returns some of them.

@@ -1,6 +1,7 @@
 //! Checks that the code and the data which C compilers and the linker have made are the same. A delta can't carry them.
 
 use std::collections::BTreeMap;
+use std::ffi::CStr;
 
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_elf::SymbolKind;
@@ -110,14 +111,17 @@ fn has_same_content(programs: Both<'_, '_>, addresses: [u64; 2], len: u64) -> bo
 
 /// Also true if either address has no string.
 fn has_same_text(programs: Both<'_, '_>, addresses: [u64; 2]) -> bool {
-    /// An entry of a jump table can look like a shorter one.
-    const LEN_MIN: usize = 4;
     let [old, new] = [0, 1].map(|side| {
         let (build, address) = (programs[side].build, addresses[side]);
         let section = build.section_at(address).filter(|own| own.name == ".rodata")?;
         let rest = build.read(address, section.size.checked_sub(address - section.address)?)?;
-        let len = rest.iter().position(|byte| !byte.is_ascii_graphic() && !byte.is_ascii_whitespace())?;
-        (len >= LEN_MIN && rest[len] == 0).then_some(&rest[..len])
+        // A jump table begins with a negative offset, or with an address.
+        let first = rest.first_chunk().and_then(|word| build.section_at(u64::from_le_bytes(*word)));
+        CStr::from_bytes_until_nul(rest)
+            .ok()?
+            .to_str()
+            .ok()
+            .filter(|_| first.is_none() && rest.get(3) != Some(&u8::MAX))
     });
     old.zip(new).is_none_or(|(old, new)| old == new)
 }

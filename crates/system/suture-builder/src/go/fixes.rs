@@ -5,6 +5,7 @@ mod candidate;
 mod hooks;
 mod layout;
 mod merge;
+mod reach;
 mod source;
 mod testing;
 mod trees;
@@ -35,6 +36,7 @@ use crate::{Builds, Order, Pair};
 pub struct GoFixes<'a> {
     trees: Trees<'a>,
     merger: Merger,
+    locations: Vec<FixLocation>,
     candidates: Vec<Candidate>,
     /// For each fix, its state if no build is needed to know it.
     settled: Vec<Option<FixState>>,
@@ -95,6 +97,7 @@ impl<'a> GoFixes<'a> {
         Self {
             trees,
             merger: Merger::default(),
+            locations: fixes.iter().map(|(_, fix)| fix.clone()).collect(),
             candidates,
             settled,
             drafts,
@@ -191,7 +194,16 @@ impl Ports for GoFixes<'_> {
                     && Path::new(&function.file).ends_with(&file.path)
             })
         };
-        self.candidates[number].files.iter().any(is_in)
+        // Another fix may have changed the same file.
+        let is_linked = |file: &candidate::FileChange| {
+            self.order.running.is_none_or(|program| !file.changes_only_absent(program))
+        };
+        self.candidates[number].files.iter().any(|file| is_in(file) && is_linked(file))
+    }
+
+    fn mends_only_absent(&self, fix: usize, change: usize) -> bool {
+        self.candidates[change]
+            .mends_only_absent(&self.locations[fix], self.order.running.unwrap_or_default())
     }
 
     fn states(&self) -> Vec<FixState> {

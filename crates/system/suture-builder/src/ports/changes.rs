@@ -9,7 +9,7 @@ use suture_advisory::incoming::FixLink;
 use suture_advisory::recipe::{FilePart, Recipe, Releases, Take};
 
 use super::commits::{self, Repositories};
-use super::text::{Content, Merges, with_hunks};
+use super::text::{Content, Merges, keeps_code, with_hunks};
 use crate::error::{BuildError, PortError};
 
 /// The old and the new content of each changed file.
@@ -126,7 +126,8 @@ impl<'a> Port<'a> {
         Ok(self.finish())
     }
 
-    /// Nobody has reviewed these commits, so the `fixed` release must contain each of them unaltered.
+    /// Nobody has reviewed these commits, so the `fixed` release must contain the code of each.
+    /// Where it has edited the lines beside that code, its version of the file is taken.
     /// Commits with one subject are the forms of one change for several branches, and one of them is enough.
     pub(crate) fn of_commits(
         mut self,
@@ -154,10 +155,13 @@ impl<'a> Port<'a> {
 
     fn merge_released(&mut self, changes: Changes, origin: &str, version: &str) -> Result<(), BuildError> {
         let fixed = self.upstream.tree(Some(version))?;
-        let changes = commits::located(changes, &[&self.running, &fixed])?;
-        for (file, [old, new]) in &changes {
+        let mut changes = commits::located(changes, &[&self.running, &fixed])?;
+        for (file, [old, new]) in &mut changes {
             let released = read(&fixed, file);
-            if Merges::default().merge([&released, old, new])? != Some(released) {
+            let merged = Merges::default().merge([&released, old, new])?;
+            if merged.is_none() && keeps_code([&released, old, new]) {
+                *new = released;
+            } else if merged != Some(released) {
                 return Err(
                     PortError::Unreleased { origin: origin.to_owned(), version: version.to_owned() }.into()
                 );

@@ -35,6 +35,22 @@ impl Merges {
     }
 }
 
+/// Whether the first file has the lines of code that the third adds to the second, and lacks those that it removes.
+pub(crate) fn keeps_code(sides: [&Content; 3]) -> bool {
+    let mut counts = BTreeMap::<_, [usize; 3]>::new();
+    for (side, text) in sides.into_iter().enumerate() {
+        let lines = text.as_deref().unwrap_or_default().split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+        for line in
+            lines.filter(|line| !line.starts_with(b"//") && line.iter().any(u8::is_ascii_alphanumeric))
+        {
+            counts.entry(line).or_default()[side] += 1;
+        }
+    }
+    counts.retain(|_, [_, old, new]| old != new);
+    !counts.is_empty()
+        && counts.values().all(|[later, old, new]| if new > old { later >= new } else { later <= new })
+}
+
 /// The old text with the hunks that touch these lines of the new one. The inner error is a range that touches none.
 ///
 /// A deletion touches the line above it, which is also how `diff -U0` numbers it.
@@ -61,6 +77,16 @@ pub(crate) fn with_hunks(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_later_edit_may_add_code_but_not_undo_any() {
+        let keeps = |later: &str| {
+            keeps_code(
+                [later, "// a\nweak", "// b\ncheck"].map(|text| Some(text.as_bytes().into())).each_ref(),
+            )
+        };
+        assert_eq!(["// c\nmore\ncheck", "more", "weak\ncheck"].map(keeps), [true, false, false]);
+    }
 
     #[test]
     fn a_hunk_is_taken_whole_or_not_at_all() {

@@ -51,15 +51,20 @@ impl Trials<'_> {
                 break (best, accepted, tests);
             }
         };
-        let mut effective = BTreeSet::new();
+        let [mut effective, mut idle] = [BTreeSet::new(), accepted.clone()];
         if let Some((built, pair)) = &best {
             self.observer.builds(pair)?;
-            effective = self.effective(&accepted, built)?;
+            [effective, idle] = self.effective(&accepted, built)?;
         }
         let result = |(fix, state)| {
             let (fate, draft, tests) = match state {
                 FixState::Accepted(change) if effective.contains(&change) => {
                     (Fate::Live, None, tests.get(&change).cloned())
+                }
+                FixState::Accepted(change)
+                    if idle.contains(&change) && self.fixes.mends_only_absent(fix, change) =>
+                {
+                    (Fate::NotInProgram, None, None)
                 }
                 FixState::Accepted(_) => (Fate::Open(UNCHANGED.to_owned()), None, None),
                 FixState::Unused => (Fate::NotInProgram, None, None),
@@ -73,19 +78,26 @@ impl Trials<'_> {
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
     }
 
-    /// The accepted changes that alter the program.
-    fn effective(&mut self, accepted: &BTreeSet<usize>, built: &Built) -> Result<BTreeSet<usize>, Failure> {
+    /// The accepted changes that alter the program, and those that are known to leave it as it is.
+    fn effective(
+        &mut self,
+        accepted: &BTreeSet<usize>,
+        built: &Built,
+    ) -> Result<[BTreeSet<usize>; 2], Failure> {
         let shows = |change: &usize| accepted.len() == 1 || self.fixes.shows_in(*change, &built.whole.report);
         let (mut found, hidden): (BTreeSet<_>, BTreeSet<_>) = accepted.iter().copied().partition(shows);
         // Most are in code that the linker has left out, which one build shows for all.
         if hidden.len() > 1 && matches!(self.trial(&hidden)?, Trial::Unchanged) {
-            return Ok(found);
+            return Ok([found, hidden]);
         }
+        let mut idle = BTreeSet::new();
         // An inlined function shows only in its callers, which another fix may have changed.
         for change in hidden {
-            found.extend(matches!(self.trial(&[change].into())?, Trial::Passed(_)).then_some(change));
+            let trial = self.trial(&[change].into())?;
+            found.extend(matches!(trial, Trial::Passed(_)).then_some(change));
+            idle.extend(matches!(trial, Trial::Unchanged).then_some(change));
         }
-        Ok(found)
+        Ok([found, idle])
     }
 
     fn trial(&mut self, changes: &BTreeSet<usize>) -> Result<Trial<(Built, Pair)>, Failure> {

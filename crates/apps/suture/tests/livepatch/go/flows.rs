@@ -107,7 +107,8 @@ func ask4(n int) bool { return ask3(n) }
 func ask5(n int) bool { return ask4(n) }
 func ask6(n int) bool { return ask5(n) }
 func cached(n int) { if _, ok := verdicts[n]; !ok { verdicts[n] = ask6(n) } }
-func undecided(n int) int { return twice(n) + «10|20» }
+func byDerivedNumber(n int) int { return twice(n) + «10|20» }
+func undecided(n int) *int { n = twice(n) + «10|20»; return &n }
 // The indented function can be inlined, until the fix makes it longer.
  func (l *limits) set(n int) { «|twice(n); twice(n);» l.most = n }
 func passingOutlined(l *limits) { println(); l.set(10) }
@@ -126,7 +127,7 @@ func byLongChain(l *link) { l.next.next.next.next.next.next.next.next.save(«1|2
 func indirectly(n int) {
 	useHuge(n); chain.install(); byLongChain(chain)
 	outgoing.push(len(passingRest(input)))
-	cached(n); down1(undecided(n)); passingOutlined(shared); byOutlined(shared)
+	cached(n); down1(byDerivedNumber(n)); down1(*undecided(n)); passingOutlined(shared); byOutlined(shared)
 	outgoing.push(passingQueue(n)); rules.add(byRule(n))
 	dial.usedTestHooks = &limits{}; passingTestHook(dial); byUsedHook(dial)
 	var l limits
@@ -149,6 +150,7 @@ func main() { s.install(byFieldResult); for lines := bufio.NewScanner(os.Stdin);
 fn flows(version: &str) {
     let expected = [
         "main.byChannel makes values that main.sent keeps",
+        "main.byDerivedNumber makes values that main.deep keeps",
         "main.byFarArgument makes values that main.deep keeps",
         "main.byFarResult makes values that main.far keeps",
         "main.byFarVerdict makes values that main.verdicts keeps",

@@ -37,7 +37,9 @@ fn pair() -> Pair {
             "class {name} {{ final int limit = a{levels}(); static int a0() {{ return «9|5»; }} {methods} }}\n"
         )
     };
-    jars(&[MAIN, SOURCE, &chain("Wide", 10), &chain("Endless", 70)].concat(), 8)
+    let asked =
+        chain("Asked", 10).replace("() {", "(int n) {").replace("() +", "(n) +").replace("();", "(1);");
+    jars(&[MAIN, SOURCE, &asked, &chain("Wide", 10), &chain("Endless", 70)].concat(), 8)
 }
 
 #[test]
@@ -79,12 +81,12 @@ fn a_static_initialiser_may_change_until_it_has_run() {
 fn a_setting_is_followed_through_callbacks_and_many_callers_or_else_counts_as_stored() {
     let pair = pair();
     let mut target = start(INSTALLED, &pair.old, &[]);
-    choose(&pair, "Session Wide Endless", &[]);
-    for line in ["keep Session", "keep Wide", "keep Endless"] {
+    choose(&pair, "Session Wide Endless Asked", &[]);
+    for line in ["keep Session", "keep Wide", "keep Endless", "keep Asked"] {
         target.ask(line);
     }
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
-    assert_eq!(already_run(&pair, &target), "Endless.a0 Session.lambda$source$0 Wide.a0");
+    assert_eq!(already_run(&pair, &target), "Asked.a0 Endless.a0 Session.lambda$source$0 Wide.a0");
 }
 
 #[test]

@@ -33,7 +33,8 @@ impl Search<'_, '_> {
                     // An object that a caller only lends is the state of some work, such as a parser.
                     let is_lent =
                         context.distance > context.calls.len() && (body.steps[at].action != Action::Store);
-                    self.add(&context.doubtful_if(is_lent), Lead::Value((Some(origin), place)));
+                    let holder = Context { is_plain: false, ..context.doubtful_if(is_lent) };
+                    self.add(&holder, Lead::Value((Some(origin), place)));
                 }
                 _ => {
                     let base = step.pointer.map(|(base, _)| base).or(step.reads.first().copied());

@@ -1,5 +1,6 @@
 //! The source changes that each contain the whole fix of a vulnerability.
 
+mod narrowing;
 mod toolchain;
 
 use std::collections::btree_map::Entry;
@@ -119,8 +120,12 @@ impl Candidate {
         if module != STANDARD && !fix.functions.is_empty() {
             ports.reverse();
         }
-        let mut all = vec![Ok(picked.unwrap_or_default()), newest];
+        let smallest = ports.iter().flatten().flatten().next().filter(|_| module != STANDARD);
+        let picked = picked.unwrap_or_default().or_else(|| smallest?.announced(trees, fix, git));
+        let reached = smallest.map_or(Ok(None), |port| port.reached(trees, fix));
+        let mut all = vec![Ok(picked), newest];
         all.extend(ports);
+        all.push(reached);
         if module != STANDARD && !fix.packages.is_empty() {
             all.push(Self::upgrade(trees, compared, module, &fix.version, &BTreeSet::new()));
         }

@@ -45,19 +45,23 @@ pub(super) fn changed_declarations(old: &str, new: &str) -> BTreeMap<String, u64
     for lines in declarations(old).symmetric_difference(&declarations(new)) {
         let mut digest = DefaultHasher::new();
         lines.hash(&mut digest);
-        let (keyword, rest) = lines[0].split_once(' ').unwrap_or_default();
-        let heads = match rest.strip_prefix('(') {
-            Some(method) if keyword == "func" => vec![method.split_once(')').unwrap_or_default().1],
-            Some(_) => lines[1..].iter().copied().filter(|line| !line.starts_with("\t\t")).collect(),
-            None => vec![rest],
-        };
-        let names = heads.into_iter().filter_map(|head| words(head).next());
-        for name in names.chain((keyword == "var").then_some("init")) {
+        for name in declared(lines).into_iter().chain(lines[0].starts_with("var ").then_some("init")) {
             // A group may declare thousands of names.
             digest.finish().hash(edits.entry(name.to_owned()).or_default());
         }
     }
     edits.into_iter().map(|(name, edit)| (name, edit.finish())).collect()
+}
+
+/// The names that one declaration declares.
+pub(super) fn declared<'a>(lines: &[&'a str]) -> Vec<&'a str> {
+    let (keyword, rest) = lines[0].split_once(' ').unwrap_or_default();
+    let heads = match rest.strip_prefix('(') {
+        Some(method) if keyword == "func" => vec![method.split_once(')').unwrap_or_default().1],
+        Some(_) => lines[1..].iter().copied().filter(|line| !line.starts_with("\t\t")).collect(),
+        None => vec![rest],
+    };
+    heads.into_iter().filter_map(|head| words(head).next()).collect()
 }
 
 /// The lines of each top-level declaration, without comments.

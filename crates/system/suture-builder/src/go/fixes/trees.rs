@@ -109,12 +109,7 @@ impl<'a> Trees<'a> {
             if versions.contains_key(STANDARD) {
                 return self.standard_scope(roots, versions);
             }
-            let (packages, mut has_c) = (self.imported(roots, versions, &|_| true)?, false);
-            for (module, path) in packages.iter().filter(|(module, _)| versions.contains_key(module)) {
-                let directory = self.tree(module, versions)?.join(path);
-                has_c |= self.imports.get(&directory).is_none_or(|imports| imports.contains("C"));
-            }
-            if !has_c || !self.recipe.has_cgo() {
+            if let Some(packages) = self.imported_without_c(roots, versions)? {
                 return Ok(packages);
             }
         }
@@ -128,6 +123,30 @@ impl<'a> Trees<'a> {
             }
         }
         Ok(all)
+    }
+
+    /// The packages of modules among these, and all that they import. `None` if there is C code among them.
+    pub(super) fn with_imports(
+        &mut self,
+        paths: &BTreeSet<String>,
+        versions: &Versions,
+    ) -> Result<Option<BTreeSet<ModulePath>>, BuildError> {
+        let roots = paths.iter().filter_map(|path| self.resolve(path, versions).transpose());
+        let roots = roots.collect::<Result<_, _>>()?;
+        Ok(self.imported_without_c(roots, versions)?.filter(|_| !paths.contains("C")))
+    }
+
+    fn imported_without_c(
+        &mut self,
+        roots: Vec<ModulePath>,
+        versions: &Versions,
+    ) -> Result<Option<BTreeSet<ModulePath>>, BuildError> {
+        let (packages, mut has_c) = (self.imported(roots, versions, &|_| true)?, false);
+        for (module, path) in packages.iter().filter(|(module, _)| versions.contains_key(module)) {
+            let directory = self.tree(module, versions)?.join(path);
+            has_c |= self.imports.get(&directory).is_none_or(|imports| imports.contains("C"));
+        }
+        Ok((!has_c || !self.recipe.has_cgo()).then_some(packages))
     }
 
     /// Go's team names each public package that a fix changes, but not the vendored and internal ones behind it.
