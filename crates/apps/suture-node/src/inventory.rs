@@ -26,6 +26,10 @@ const BUILDS_LIFE: Duration = Duration::from_mins(1);
 #[derive(Clone)]
 pub(crate) struct Question {
     pub(crate) rules: Vec<PatchRule>,
+    /// The processes to choose from, unless those are all.
+    pub(crate) scope: Option<BTreeSet<i32>>,
+    /// An instance lists each of them, as if a rule named it.
+    pub(crate) is_instance: bool,
     pub(crate) bundles: Vec<PathBuf>,
     /// Under a rule for all processes, only those with these builds or with a finding are listed.
     pub(crate) builds: BTreeSet<String>,
@@ -34,19 +38,55 @@ pub(crate) struct Question {
     pub(crate) timeout: Duration,
 }
 
-pub(crate) struct Inventory(Sender<Question>);
+pub(crate) struct Inventory(Sender<(u64, Option<Question>)>);
 
 impl Inventory {
-    /// Starts the thread, which calls `tell` whenever the list has changed.
-    pub(crate) fn start(tell: impl Fn(Vec<Inspected>) + Send + 'static) -> Self {
+    /// Starts the thread, which calls `tell` with the id of a keeper whenever its list has changed.
+    pub(crate) fn start(tell: impl Fn(u64, Vec<Inspected>) + Send + 'static) -> Self {
         let (sender, receiver) = channel();
-        std::thread::spawn(move || Clerk::default().run(&receiver, &tell));
+        std::thread::spawn(move || run(&receiver, &tell));
         Self(sender)
     }
 
-    pub(crate) fn ask(&self, question: Question) {
+    /// Without a question, that keeper has ended.
+    pub(crate) fn ask(&self, id: u64, question: Option<Question>) {
         // The thread ends only with the agent.
-        let _ = self.0.send(question);
+        let _ = self.0.send((id, question));
+    }
+}
+
+fn run(questions: &Receiver<(u64, Option<Question>)>, tell: &dyn Fn(u64, Vec<Inspected>)) {
+    let mut all = BTreeMap::<u64, (Clerk, Question, Instant)>::new();
+    loop {
+        let now = Instant::now();
+        let left = all.values().map(|(.., due)| due.saturating_duration_since(now)).min();
+        let first = match questions.recv_timeout(left.unwrap_or(EVERY)) {
+            Err(RecvTimeoutError::Disconnected) => return,
+            first => first.ok(),
+        };
+        for (id, next) in first.into_iter().chain(questions.try_iter()) {
+            let (earlier, Some(next)) = (all.remove(&id), next) else { continue };
+            let (mut clerk, question, mut due) =
+                earlier.unwrap_or_else(|| (Clerk::default(), next.clone(), now));
+            if next.bundles != question.bundles {
+                (clerk.findings, due) = (HashMap::new(), now);
+            } else if next.pids != question.pids
+                || next.is_instance && (next.scope != question.scope || clerk.told.is_empty())
+            {
+                // What takes the place of a process that has ended needs a moment to start.
+                due = due.min(Instant::now() + GAP);
+            }
+            all.insert(id, (clerk, next, due));
+        }
+        for (id, (clerk, question, due)) in all.iter_mut().filter(|(_, (.., due))| *due <= Instant::now()) {
+            let found = clerk.round(question);
+            let is_at_rest = question.is_instance && found == clerk.told;
+            if found != clerk.told {
+                clerk.told.clone_from(&found);
+                tell(*id, found);
+            }
+            *due = Instant::now() + if is_at_rest { BUILDS_LIFE / 2 } else { EVERY };
+        }
     }
 }
 
@@ -59,50 +99,28 @@ struct Examined {
 
 #[derive(Default)]
 struct Clerk {
+    told: Vec<Inspected>,
     examined: HashMap<i32, Examined>,
     /// What was found in each set of builds, with a thorough search or by names alone.
     findings: HashMap<(Vec<String>, bool), BTreeMap<String, Finding>>,
 }
 
 impl Clerk {
-    fn run(&mut self, questions: &Receiver<Question>, tell: &dyn Fn(Vec<Inspected>)) {
-        let Ok(mut question) = questions.recv() else { return };
-        let mut told = Vec::new();
-        loop {
-            let found = self.round(&question);
-            if found != told {
-                told.clone_from(&found);
-                tell(found);
-            }
-            let ended = Instant::now();
-            let mut due = ended + EVERY;
-            while let Some(left) = due.checked_duration_since(Instant::now()) {
-                let next = match questions.recv_timeout(left) {
-                    Ok(next) => next,
-                    Err(RecvTimeoutError::Timeout) => break,
-                    Err(RecvTimeoutError::Disconnected) => return,
-                };
-                if next.bundles != question.bundles {
-                    (self.findings, due) = (HashMap::new(), ended);
-                } else if next.pids != question.pids {
-                    // What takes the place of a process that has ended needs a moment to start.
-                    due = due.min(Instant::now() + GAP);
-                }
-                question = next;
-            }
-        }
-    }
-
     fn round(&mut self, question: &Question) -> Vec<Inspected> {
         let is_of_interest = |rule: &&PatchRule| rule.names_processes() || !question.builds.is_empty();
         let rules: Vec<_> = question.rules.iter().filter(is_of_interest).cloned().collect();
-        let pids = if rules.is_empty() { Vec::new() } else { observe::covered(&rules).unwrap_or_default() };
+        let pids = match &question.scope {
+            Some(scope) if question.is_instance => scope.iter().copied().collect(),
+            _ if rules.is_empty() => Vec::new(),
+            scope => observe::covered(&rules, scope.as_ref()).unwrap_or_default(),
+        };
         let mut earlier = std::mem::take(&mut self.examined);
         self.examined =
             pids.iter().filter_map(|pid| Some((*pid, examine(*pid, earlier.remove(pid))?))).collect();
         let processes = pids.iter().filter_map(|pid| {
             let process = observe::process(*pid, self.examined.get(pid)?.builds.clone(), Vec::new());
-            let is_named = rules.iter().any(|rule| rule.names_processes() && rule.may_be_for(&process));
+            let is_named = question.is_instance
+                || rules.iter().any(|rule| rule.names_processes() && rule.may_be_for(&process));
             Some(((process.builds.clone(), is_named), process))
         });
         let processes: Vec<_> = processes.collect();

@@ -1,7 +1,7 @@
 //! The daemon of `suture agent`: keeps the patches of this machine as its settings say.
 //!
 //! ```text
-//!  kernel, files, socket ─► driver: one thread that feeds the step machine of `suture-agent`
+//!  kernel, files, socket ─► driver: one thread, with a keeper and a step machine for the machine and each instance
 //!                             │  ▲
 //!                 orders ─────┘  └───── outcomes
 //!                   ▼
@@ -15,12 +15,15 @@
 mod assignments;
 mod catalog;
 mod control;
+pub mod daemons;
 mod data;
 mod departure;
 mod driver;
 mod exits;
 mod inputs;
+mod instances;
 mod inventory;
+mod keeper;
 mod link;
 mod listeners;
 mod local;
@@ -31,6 +34,7 @@ mod observe;
 mod permit;
 mod point;
 mod problems;
+mod recognition;
 mod releases;
 mod run;
 mod settings;
@@ -83,6 +87,11 @@ impl StateDirectory {
     /// All that belongs to the membership in a fleet. Only the agent's user can enter it.
     fn fleet(&self) -> PathBuf {
         self.0.join("fleet")
+    }
+
+    /// The state directories of the instances. They share the machine's bundles.
+    fn instances(&self) -> PathBuf {
+        self.fleet().join("instances")
     }
 
     /// The node's key and certificate.

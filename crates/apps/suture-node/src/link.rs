@@ -4,11 +4,12 @@
 mod download;
 mod identity;
 mod report;
+mod sample;
 mod software;
 mod status;
 mod trust;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{sleep, spawn};
@@ -19,6 +20,7 @@ use suture_agent::{
     FIRST_REPORT_WAIT, PatchRule, ServerSettings, SignalSettings, calls_for_report, is_news, reconnect_delay,
 };
 use suture_fleet_api::exposure::ProcessGroup;
+use suture_fleet_api::instance::Incarnation;
 use suture_fleet_api::node::{DesiredState, MemoryAudit, PatchReport};
 use suture_fleet_api::signal::Reading;
 use suture_host::{Failure, files};
@@ -41,9 +43,16 @@ pub(crate) enum News {
     Fetched(Files, Result<(), String>),
 }
 
-/// What the event loop tells the link.
+/// What a keeper tells the link.
 #[derive(Default, PartialEq)]
 pub(crate) struct Outbox {
+    /// The id of the keeper.
+    pub(crate) id: u64,
+    /// For an instance, the process through which it is reached. It is 0 while none runs.
+    pub(crate) main: Option<i32>,
+    pub(crate) incarnation: Option<Incarnation>,
+    /// For a machine that has instances, its other processes.
+    pub(crate) scope: Option<BTreeSet<i32>>,
     /// Nothing is reported until these are known.
     pub(crate) patches: Option<Vec<PatchReport>>,
     pub(crate) groups: Vec<Membership>,
@@ -60,26 +69,39 @@ pub(crate) struct Outbox {
     pub(crate) trust: Option<PathBuf>,
 }
 
+/// The machine, or one instance.
+#[derive(Default)]
+struct Unit {
+    outbox: Outbox,
+    rules: Vec<PatchRule>,
+    samples: VecDeque<(Instant, BTreeMap<String, Reading>)>,
+    software: Option<Arc<software::Software>>,
+}
+
 #[derive(Default)]
 struct Shared {
     client: Option<NodeClient>,
     node: Option<String>,
     certificate_until: Option<jiff::Timestamp>,
-    outbox: Outbox,
-    samples: VecDeque<(Instant, BTreeMap<String, Reading>)>,
+    /// By name. The machine has the empty one, and is always there.
+    units: BTreeMap<String, Unit>,
+    /// Rises when an outbox changes.
+    revision: u64,
     is_report_due: bool,
     report_every_ms: u32,
     last_report: Option<Instant>,
     /// Whether the server has told this machine to join its pool again, because it is a clone.
     must_rejoin: bool,
-    rules: Vec<PatchRule>,
-    software: Option<Arc<software::Software>>,
     /// How many signatures on changes of the trust root the server has.
     amendments: Option<u64>,
     problems: Problems,
 }
 
 impl Shared {
+    fn machine(&self) -> &Outbox {
+        &self.units[""].outbox
+    }
+
     fn is_failing(&self) -> bool {
         self.problems.has("desired") || self.problems.has("report") || self.problems.has("cloned")
     }
@@ -114,7 +136,7 @@ impl Link {
         let link = Arc::new(Self {
             fleet,
             fleet_id,
-            shared: Mutex::default(),
+            shared: Mutex::new(Shared { units: [Default::default()].into(), ..Shared::default() }),
             changed: Condvar::new(),
             tell: Box::new(tell),
         });
@@ -123,23 +145,34 @@ impl Link {
         link.spawn(Self::follow);
         link.spawn(move |link| download::keep(link, &bundles));
         link.spawn(move |link| report::keep(link, &counters));
-        link.spawn(report::sample);
+        link.spawn(sample::keep);
         let assigned = state.assigned();
         link.spawn(move |link| software::keep(link, &assigned));
         link.spawn(trust::keep);
         Ok(link)
     }
 
-    pub(crate) fn publish(&self, outbox: Outbox, rules: &[PatchRule]) {
-        let mut shared = self.lock();
-        rules.clone_into(&mut shared.rules);
-        if shared.outbox != outbox {
-            shared.is_report_due |= is_news(shared.outbox.patches.as_deref(), outbox.patches.as_deref())
-                || shared.outbox.groups != outbox.groups
-                || shared.outbox.audit != outbox.audit;
-            shared.outbox = outbox;
+    pub(crate) fn publish(&self, name: &str, outbox: Outbox, rules: &[PatchRule]) {
+        let shared = &mut *self.lock();
+        let unit = shared.units.entry(name.to_owned()).or_default();
+        rules.clone_into(&mut unit.rules);
+        if unit.outbox != outbox {
+            let known = &unit.outbox;
+            shared.is_report_due |= is_news(known.patches.as_deref(), outbox.patches.as_deref())
+                || (&known.groups, &known.audit, &known.incarnation)
+                    != (&outbox.groups, &outbox.audit, &outbox.incarnation);
+            unit.outbox = outbox;
+            shared.revision += 1;
             self.changed.notify_all();
         }
+    }
+
+    /// Ends the reports of an instance.
+    pub(crate) fn withdraw(&self, name: &str) {
+        self.change(|shared| {
+            shared.units.remove(name);
+            (shared.revision, shared.is_report_due) = (shared.revision + 1, true);
+        });
     }
 
     pub(crate) fn problems(&self) -> Vec<String> {

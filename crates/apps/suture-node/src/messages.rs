@@ -1,15 +1,17 @@
 //! Messages to the event loop, and their conversion to inputs of the step machine.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::Sender;
 
 use serde::{Deserialize, Serialize};
-use suture_agent::member::{DataResult, Event};
+use suture_agent::member::Event;
 use suture_agent::{Bundle, Outcome, Refusal, Status};
 use suture_fleet_api::node::MemoryAudit;
 use suture_host::processes::StopSignals;
 
 use crate::exits::ProcessNews;
 use crate::link::{LinkStatus, News};
+use crate::recognition::Recognised;
 
 /// A message from another thread to the event loop.
 pub(crate) enum Message {
@@ -19,29 +21,40 @@ pub(crate) enum Message {
     Signals(StopSignals),
     /// Process events are unavailable or have stopped, for this reason.
     NoEvents(String),
+    Cataloged(Result<Vec<Bundle>, String>),
+    Fetched(Result<(), String>),
+    /// News from the server.
+    Link(News),
+    /// For the keeper with this id, unless its instance has ended.
+    Keeper(u64, Answer),
+    Instances(InstanceNews),
+    Query(Query, Sender<String>),
+    Stop,
+}
+
+/// The result of a keeper's task.
+pub(crate) enum Answer {
     Operated {
         order: u64,
         results: Result<Vec<Outcome>, String>,
         pids: Vec<i32>,
     },
-    Cataloged(Result<Vec<Bundle>, String>),
     Checked {
         bundle: String,
         check: usize,
         answer: Result<(), String>,
     },
-    Fetched(Result<(), String>),
-    /// News from the server.
-    Link(News),
-    Data {
-        bundle: String,
-        result: Result<DataResult, String>,
-    },
-    /// The answer to a task of the fleet's step machine.
+    /// For the fleet's step machine.
     Member(Box<Event>),
     Audited(MemoryAudit),
-    Query(Query, Sender<String>),
-    Stop,
+}
+
+/// News about the pods of a namespace, or about the instance of the keeper with this id.
+pub(crate) enum InstanceNews {
+    Pods(String, suture_kube::Change),
+    Recognised(u64, Recognised),
+    /// Its container has failed in this way.
+    Failed(u64, String),
 }
 
 /// A request from a client.
@@ -67,6 +80,9 @@ pub struct Running {
     /// The link to the server of a fleet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fleet: Option<LinkStatus>,
+    /// The processes of each instance.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub instances: BTreeMap<String, Vec<i32>>,
 }
 
 /// The outcomes of a worker. A failed worker counts as a refusal for all `pids`.

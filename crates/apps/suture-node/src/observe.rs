@@ -1,6 +1,6 @@
 //! Examines processes: which builds they run, and which patches they have.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::os::unix::fs::MetadataExt as _;
 
@@ -129,12 +129,16 @@ impl Observer {
         self.inaccessible.remove(&pid);
     }
 
-    /// Lists all processes. Returns those not yet examined, and those that have exited unnoticed.
+    /// Lists the processes in `scope`, or all. Returns those not yet examined, and those that have exited unnoticed.
     ///
     /// With `missed_events`, a process that has called `exec` counts as not yet examined.
-    pub(crate) fn sweep(&mut self, missed_events: bool) -> (Vec<i32>, Vec<i32>) {
+    pub(crate) fn sweep(
+        &mut self,
+        scope: Option<&BTreeSet<i32>>,
+        missed_events: bool,
+    ) -> (Vec<i32>, Vec<i32>) {
         self.mapped.clear();
-        let Ok(running) = processes::all() else { return Default::default() };
+        let Ok(running) = within(scope) else { return Default::default() };
         let running: HashSet<i32> = running.into_iter().collect();
         let ended: Vec<i32> = self.known.keys().filter(|pid| !running.contains(pid)).copied().collect();
         let is_new =
@@ -179,9 +183,13 @@ impl Observer {
     }
 }
 
+fn within(scope: Option<&BTreeSet<i32>>) -> Result<Vec<i32>, Failure> {
+    scope.map_or_else(processes::all, |scope| Ok(scope.iter().copied().collect()))
+}
+
 /// The processes that `rules` cover, whatever their builds, and whether or not they can be examined.
-pub(crate) fn covered(rules: &[PatchRule]) -> Result<Vec<i32>, Failure> {
-    let mut pids = processes::all()?;
+pub(crate) fn covered(rules: &[PatchRule], scope: Option<&BTreeSet<i32>>) -> Result<Vec<i32>, Failure> {
+    let mut pids = within(scope)?;
     pids.retain(|pid| {
         let process = process(*pid, Vec::new(), Vec::new());
         rules.iter().any(|rule| rule.may_be_for(&process)) && suture_os::process::runs_a_program(*pid)

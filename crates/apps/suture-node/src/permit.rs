@@ -174,8 +174,9 @@ fn directory(settings: &Trust) -> Result<PathBuf, Failure> {
 }
 
 /// The people whose acts count in the fleet with this id.
-pub(crate) fn signers(settings: &Trust, fleet: &str) -> Result<Signers, Failure> {
-    let root = trust_dir::read(&directory(settings)?)?.root;
+pub(crate) fn signers(settings: &Trust, fleet: &str) -> Result<Signers, String> {
+    let authority = directory(settings).and_then(|directory| trust_dir::read(&directory));
+    let root = authority.map_err(|failure| failure.in_one_line())?.root;
     Ok(Signers { fleet: fleet.to_owned(), root, now: Timestamp::now() })
 }
 

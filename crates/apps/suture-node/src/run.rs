@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
-use suture_agent::Memory;
+
 use suture_host::processes::{ProcessEvents, watch_stop_signals};
 use suture_host::{Failure, files};
 
@@ -23,7 +23,7 @@ pub fn run(settings_file: SettingsFile, state: &StateDirectory) -> Result<(), Fa
     std::fs::create_dir_all(&state.0).map_err(|error| files::unwritable(&state.0, &error))?;
     let _lock = lock(state)?;
     let settings = read_settings(&settings_file)?;
-    let memory = read_memory(state)?;
+
     let (sender, receiver) = channel();
     let failed = |error: io::Error| Failure::unexpected("signals can't be watched").why(&error);
     let mut signals = Signals::new([SIGINT, SIGTERM]).map_err(failed)?;
@@ -37,7 +37,7 @@ pub fn run(settings_file: SettingsFile, state: &StateDirectory) -> Result<(), Fa
     }
     listen_to_kernel(sender.clone());
     tracing::info!("the agent keeps patches as `{}` says", settings_file.path.display());
-    Driver::new(memory, state, settings_file, settings, sender)?.work(&receiver);
+    Driver::new(state, settings_file, settings, sender)?.work(&receiver);
     Ok(())
 }
 
@@ -59,26 +59,6 @@ fn lock(state: &StateDirectory) -> Result<File, Failure> {
             .help("`suture agent status` shows what it does; a second one needs another --state")),
         Err(std::fs::TryLockError::Error(error)) => Err(files::unwritable(&path, &error)),
     }
-}
-
-/// Reads the saved state. A file that can't be parsed is renamed, and patches that failed earlier
-/// are then tried again.
-fn read_memory(state: &StateDirectory) -> Result<Memory, Failure> {
-    let path = state.memory();
-    if !files::may_exist(&path) {
-        return Ok(Memory::default());
-    }
-    let content = std::fs::read(&path).map_err(|error| {
-        Failure::usage(format!("the agent's state `{}` can't be read", path.display()))
-            .why(&error)
-            .help("make it readable, or remove it to try patches again that were rolled back")
-    })?;
-    Ok(Memory::parse(&String::from_utf8_lossy(&content)).unwrap_or_else(|error| {
-        let aside = path.with_extension("damaged");
-        tracing::warn!("`{}` can't be used ({error}), and is now `{}`", path.display(), aside.display());
-        let _ = std::fs::rename(&path, &aside);
-        Memory::default()
-    }))
 }
 
 /// The initial PID namespace (`PROC_PID_INIT_INO` in `linux/proc_ns.h`). The kernel silently

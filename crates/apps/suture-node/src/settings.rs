@@ -41,12 +41,13 @@ pub(crate) fn read_settings(file: &SettingsFile) -> Result<Settings, Failure> {
     }
     let settings = Settings::parse_with(&text, &file.options)
         .map_err(|error| unusable().why(&error).help("`suture help agent-settings` describes them"))?;
-    if !settings.signals.is_empty() {
-        suture_signals::Sampler::new(&settings.signals).map_err(|error| unusable().why(&error))?;
+    for signals in settings.instances.iter().map(|rule| &rule.signals).chain([&settings.signals]) {
+        suture_signals::Sampler::new(signals).map_err(|error| unusable().why(&error))?;
     }
     settings
         .groups
         .iter()
+        .chain(settings.instances.iter().flat_map(|rule| &rule.groups))
         .try_for_each(suture_signals::groups::check)
         .map_err(|error| unusable().why(&error))?;
     Ok(settings)

@@ -56,7 +56,10 @@ impl Workers {
             return send(start_as_unit()?, request).map(Job);
         }
         // Work that is not urgent leaves the standby worker for a program that may start.
-        let is_urgent = !matches!(request, Request::Data(..) | Request::Update(_) | Request::Audit { .. });
+        let is_urgent = !matches!(
+            request,
+            Request::Data(..) | Request::Update(_) | Request::Audit { .. } | Request::Recognise(_)
+        );
         match self.ready.take_if(|_| is_urgent).map(|worker| send(worker.child, request)) {
             Some(Ok(child)) => Ok(Job(child)),
             _ => send(start()?, request).map(Job),

@@ -27,6 +27,8 @@ use crate::old_entries::{self, Export};
 pub(crate) struct Server {
     pub(crate) engine: Arc<Handle>,
     pub(crate) ca: Ca,
+    /// The service account of the agents in Kubernetes.
+    pub(crate) agents: Option<String>,
     pub(crate) certificate_life: Duration,
 }
 
@@ -78,6 +80,16 @@ impl Backend for Server {
     fn join(&self, JoinRequest { token, csr, host }: JoinRequest) -> impl Reply<Issued> {
         async move {
             let key = csr_key_digest(&csr).map_err(|error| BadInput.because(error.to_string()))?;
+            // The token of a service account is a JWT, and no secret of an invitation has a dot.
+            if let Some(account) = self.agents.clone().filter(|_| token.contains('.')) {
+                let review =
+                    tokio::task::spawn_blocking(move || crate::cluster::node_of(&token, &account)).await;
+                let node = review.map_err(|error| Unavailable.because(error.to_string()))??;
+                return self.issue(
+                    self.engine.call(move |leader| leader.fleet.join_cluster(&node, &key)).await?,
+                    &csr,
+                );
+            }
             self.issue(
                 self.engine.call(move |leader| leader.fleet.join_from(&token, &key, host.as_deref())).await?,
                 &csr,

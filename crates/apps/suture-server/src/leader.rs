@@ -46,6 +46,8 @@ pub(crate) struct Replica {
     /// How many entries the snapshot in the database covers, as far as this replica knows.
     pub(crate) snapshot_size: u64,
     pub(crate) following: Following,
+    /// Whether its settings have `[kubernetes]`.
+    pub(crate) has_cluster: bool,
 }
 
 impl Replica {
@@ -114,6 +116,9 @@ impl<'a> Leader<'a> {
         leader.fleet.restore_gates(|key| leader.replica.store.get(key))?;
         leader.replica.bundles.forget_decisions();
         leader.set_time();
+        if leader.replica.has_cluster {
+            leader.fleet.set_cluster(Err("the server has not listed them yet".to_owned()));
+        }
         leader.fleet.lead(&leader.replica.address, lease);
         leader.commit()?;
         leader.replica.confirmed = None;

@@ -12,6 +12,7 @@
 
 mod backend;
 mod bundles;
+mod cluster;
 pub mod database;
 mod engine;
 mod init;

@@ -12,6 +12,7 @@ use jiff::Timestamp;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use suture_fleet::Facilities;
 use suture_host::Failure;
+use suture_kube::Cluster;
 use suture_signals::Monitoring;
 use suture_transport::Ca;
 use tokio::net::TcpListener;
@@ -79,13 +80,18 @@ pub fn run(path: &Path) -> Result<(), Failure> {
         confirmed: None,
         snapshot_size: 0,
         following: Following::default(),
+        has_cluster: settings.kubernetes.is_some(),
     };
     replica.lease().map_err(no_database)?;
     for signal in [SIGTERM, SIGINT] {
         signal_hook::flag::register(signal, engine.handle.stop.clone()).map_err(cannot_start)?;
     }
-    let server =
-        Arc::new(Server { engine: engine.handle.clone(), ca, certificate_life: settings.certificate_life });
+    let server = Arc::new(Server {
+        engine: engine.handle.clone(),
+        ca,
+        agents: settings.kubernetes.map(|table| table.agents),
+        certificate_life: settings.certificate_life,
+    });
     if let Some(listener) = metrics {
         runtime.spawn(crate::web::serve_metrics(listener, server.clone()));
     }
@@ -149,6 +155,12 @@ fn start_workers(
     let mut threads = vec![start(engine, move |engine| workers::query(engine, &monitoring))];
     threads.push(start(engine, |engine| upkeep::keep_snapshot(engine)));
     threads.push(start(engine, |engine| upkeep::check_old_entries(engine)));
+    if let Some(table) = settings.kubernetes.clone() {
+        let ([watched, written], (sender, changes)) =
+            ([Cluster::connect()?, Cluster::connect()?], std::sync::mpsc::channel());
+        threads.push(start(engine, move |_| watched.watch(None, &|change| drop(sender.send(change)))));
+        threads.push(start(engine, move |engine| crate::cluster::follow(engine, &table, &changes, written)));
+    }
     if let Some(balancer) = balancer {
         threads.push(start(engine, move |engine| workers::steer_traffic(engine, &*balancer)));
     }

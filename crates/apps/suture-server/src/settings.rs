@@ -1,5 +1,6 @@
 //! Reads `server.toml`.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -31,6 +32,19 @@ pub(crate) struct Settings {
     pub(crate) notify: Vec<crate::notify::Settings>,
     #[serde(default)]
     pub(crate) roles: Roles,
+    pub(crate) kubernetes: Option<Kubernetes>,
+}
+
+/// The table `[kubernetes]`.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Kubernetes {
+    pub(crate) namespaces: BTreeSet<String>,
+    /// The service account of the agents, as `NAMESPACE:NAME`.
+    pub(crate) agents: String,
+    /// How long a readiness gate may keep a pod out of service.
+    #[serde(deserialize_with = "life")]
+    pub(crate) gate_timeout: Duration,
 }
 
 fn month() -> Duration {

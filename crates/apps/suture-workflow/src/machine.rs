@@ -1,6 +1,5 @@
 //! This machine: its daemons, its units, and the commands of the long way.
 
-pub(crate) mod daemons;
 pub mod footprint;
 pub(crate) mod long_way;
 pub(crate) mod scripts;
@@ -13,6 +12,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use suture_host::{Failure, files};
+pub(crate) use suture_node::daemons;
 use tempfile::TempDir;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);

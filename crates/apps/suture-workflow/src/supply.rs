@@ -3,8 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use suture_builder::BuildError;
-use suture_host::Failure;
+use suture_fleet_api::proposal::plain;
 use suture_host::audit::act::INTERRUPTED;
+use suture_host::{Failure, software};
+use suture_proposal::update::Target;
 
 /// Where updates come from, and how they are built. All paths are absolute.
 #[derive(Debug, Clone, Default)]
@@ -42,6 +44,20 @@ impl Supply {
     pub const CACHE: &str = "/var/cache/suture";
     /// The usual directory of `sources`.
     pub const SOURCES: &str = "/var/lib/suture/sources";
+
+    /// A file with the build of a program that is in no package.
+    pub(crate) fn program(&self, target: &Target) -> Option<PathBuf> {
+        let offered =
+            self.sources.iter().flat_map(std::fs::read_dir).flatten().flatten().map(|entry| entry.path());
+        let mut all = [PathBuf::from(&target.path), self.pulled(target)].into_iter().chain(offered);
+        all.find(|file| software::build_id(file).as_ref() == Some(&target.build))
+    }
+
+    /// Where a program from an image is kept. A node has named it, so neither part may be a path.
+    pub(crate) fn pulled(&self, target: &Target) -> PathBuf {
+        let name = Path::new(&target.path).file_name().unwrap_or("program".as_ref());
+        self.cache.join("images").join(format!("build-{}", plain(&target.build))).join(name)
+    }
 
     /// Where the user may offer a file.
     pub(crate) fn place(&self, name: &str) -> PathBuf {

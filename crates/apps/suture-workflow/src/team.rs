@@ -4,6 +4,8 @@ pub mod approve;
 mod batches;
 pub mod builder;
 mod cases;
+pub mod chart;
+mod images;
 pub mod init;
 pub mod join;
 mod login;

@@ -92,6 +92,11 @@ pub(crate) enum Command {
         #[arg(long)]
         builder: bool,
     },
+    #[command(name = suture_workflow::team::chart::UNPACK_COMMAND, hide = true)]
+    InitPod {
+        packed: PathBuf,
+        directory: PathBuf,
+    },
     Join(short_way::JoinArgs),
     Leave(short_way::LeaveArgs),
     Propose(short_way::ProposeArgs),

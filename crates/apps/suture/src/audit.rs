@@ -80,7 +80,7 @@ fn operation_name(command: &Command) -> Option<&'static str> {
         | Command::Doctor(_)
         // The server records these in the fleet's log.
         | Command::Init(_)
-        | Command::InitServices { .. }
+        | Command::InitServices { .. } | Command::InitPod { .. }
         | Command::Join(_)
         | Command::Propose(_)
         | Command::Approve(_)

@@ -66,6 +66,9 @@ pub(crate) fn run(command: &Command, act: &Act, console: &Console) -> Result<Exi
     match command {
         Command::Fix(args) => short_way::fix::run(args, console),
         Command::Init(args) => short_way::setup::init(args, console),
+        Command::InitPod { packed, directory } => {
+            suture_workflow::team::chart::unpack(packed, directory).map(|()| Exit::Done)
+        }
         Command::InitServices { builder } => short_way::setup::install(*builder, console),
         Command::Join(args) => short_way::setup::join(args, console),
         Command::Leave(args) => short_way::leave::run(args, console),

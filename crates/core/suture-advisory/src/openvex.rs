@@ -5,6 +5,9 @@
 //! patch is `affected`, with what to do. The schema allows a justification or an impact statement
 //! and not both, so how to tell the two apart stands in the status notes.
 
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
 use serde::Serialize;
 use suture_case::values::Line;
 
@@ -77,6 +80,57 @@ pub fn openvex(advisory: &Advisory) -> Option<OpenVex> {
         tooling: format!("suture {}; advisory version {}", env!("CARGO_PKG_VERSION"), last.number),
         statements: statements(advisory),
     })
+}
+
+/// A vulnerability that live patches close in all pods of some images.
+#[derive(Debug, Clone, Copy)]
+pub struct Mitigation<'a> {
+    /// Its id.
+    pub id: &'a str,
+    /// Its title.
+    pub title: &'a str,
+    /// Its other ids.
+    pub aliases: &'a BTreeSet<String>,
+    /// The images, as `NAME@DIGEST`.
+    pub images: &'a BTreeSet<String>,
+}
+
+/// What the scanner of one cluster may be told at this time. It has no statements if no image is protected.
+pub fn openvex_of_images<'a>(
+    fleet: &str,
+    at: Timestamp,
+    all: impl Iterator<Item = Mitigation<'a>>,
+) -> OpenVex {
+    let product = |image: &String| {
+        let (repository, digest) = image.split_once('@')?;
+        let purl = format!("pkg:oci/{}@{}", repository.rsplit('/').next()?, digest.replace(':', "%3A"));
+        Some(Component { id: purl.clone(), identifiers: Identifiers { purl } })
+    };
+    let statement = |Mitigation { id, title, aliases, images }| Statement {
+        vulnerability: Vulnerability {
+            name: id.to_owned(),
+            description: title.to_owned(),
+            aliases: aliases.iter().cloned().collect(),
+        },
+        products: images.iter().filter_map(product).collect(),
+        status: "not_affected",
+        status_notes: Some(
+            "All pods of this image in this cluster run a live patch. Elsewhere it is affected.".to_owned(),
+        ),
+        justification: Some("inline_mitigations_already_exist"),
+        action_statement: None,
+    };
+    OpenVex {
+        context: "https://openvex.dev/ns/v0.2.0",
+        id: format!("urn:suture:{fleet:.16}:vex:{}", at.as_millisecond()),
+        author: format!("the Suture fleet {fleet:.16}"),
+        role: "user",
+        timestamp: format!("{at:.0}"),
+        last_updated: format!("{at:.0}"),
+        version: 1,
+        tooling: format!("suture {}", env!("CARGO_PKG_VERSION")),
+        statements: all.map(statement).filter(|statement| !statement.products.is_empty()).collect(),
+    }
 }
 
 fn statements(advisory: &Advisory) -> Vec<Statement> {

@@ -30,6 +30,8 @@ pub enum Probe {
     MemoryMib(u64),
     /// CPU time that no patched process may exceed between two samples, in percent of one CPU.
     CpuPercent(u32),
+    /// The kubelet must call the container ready.
+    Ready,
 }
 
 impl Probe {
@@ -37,6 +39,7 @@ impl Probe {
     pub fn name(&self) -> String {
         match self {
             Self::Command(words) => format!("command `{}`", words.join(" ")),
+            Self::Ready => "the readiness probe".to_owned(),
             Self::Tcp(address) => format!("connection to {address}"),
             Self::Http(url) => format!("request for {url}"),
             Self::MemoryMib(most) => format!("memory of at most {most} MiB"),

@@ -22,7 +22,10 @@ pub fn reconnect_delay(failures: u32, chance: u8) -> Duration {
 /// Whether a new desired state is answered at once. New assignments are answered when their work is
 /// done: earlier reports would delay the orders of other nodes.
 pub fn calls_for_report(known: &DesiredState, new: &DesiredState) -> bool {
-    known.version.is_empty() || known.assignments == new.assignments
+    let has_work = |(name, new): (&String, &DesiredState)| {
+        known.instances.get(name).is_some_and(|known| known.assignments != new.assignments)
+    };
+    known.version.is_empty() || known.assignments == new.assignments && !new.instances.iter().any(has_work)
 }
 
 /// Whether the patches have changed so that a report is due at once. A chain that moves on is no reason.

@@ -58,6 +58,8 @@ pub struct Agent {
     pub(crate) memory: Memory,
     /// When a program last failed soon after it was patched, by bundle.
     last_ends: BTreeMap<(String, String), Counted>,
+    /// The bundles that ran in the service when it last ended.
+    last_suspects: Vec<String>,
     places: Vec<Place>,
     children: Children,
     pub(crate) orders: BTreeMap<u64, Order>,
@@ -151,6 +153,11 @@ impl Agent {
                 }
             }
             Input::Ended { pid, end } => self.end(pid, &end, now, &mut effects),
+            Input::Failed(why) => {
+                for digest in std::mem::take(&mut self.last_suspects) {
+                    self.harm(&digest, &why, &mut effects);
+                }
+            }
             Input::ChildEnded(child) => self.child_ended(&child, now, &mut effects),
             Input::Interrupted(pid) => self.interrupt(pid, now),
             Input::Unseen(pid) => drop(self.processes.remove(&pid)),

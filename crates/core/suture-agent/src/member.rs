@@ -53,6 +53,8 @@ pub struct Member {
     /// Why the assignments couldn't be stored.
     unstored: Option<String>,
     has_surveyed: bool,
+    /// The last [`Event::Absent`].
+    absence: Option<String>,
     signers: Result<Signers, String>,
     groups: Groups,
     /// The processes of the node, whatever their builds.
@@ -71,6 +73,7 @@ impl Member {
             is_dirty: false,
             unstored: None,
             has_surveyed: false,
+            absence: None,
             signers: Err("the node's trust root has not been read".to_owned()),
             groups: Groups::default(),
             inventory: Vec::new(),
@@ -136,7 +139,12 @@ impl Member {
 
     /// What each member with a preset says about its group.
     pub fn groups(&self) -> Vec<Membership> {
-        self.groups.report()
+        let mut views = self.groups.report();
+        // Its group must not count on it. Whether it still votes is unknown.
+        for view in views.iter_mut().filter(|view| view.problem.is_none()) {
+            view.problem.clone_from(&self.absence);
+        }
+        views
     }
 
     /// The state of each patch. There is none before the processes have been looked at.
@@ -221,6 +229,7 @@ impl Member {
             Event::Data { bundle, result } => self.take_data(agent, &bundle, result, now, tasks),
             Event::Updated(bundle, result) => self.take_update(agent, &bundle, result, now, tasks),
             Event::Inventory(processes) => self.inventory = processes,
+            Event::Absent(why) => self.absence = why,
             Event::Surveyed => self.has_surveyed = true,
         }
         Input::Tick

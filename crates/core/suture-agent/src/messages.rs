@@ -24,6 +24,8 @@ pub enum Input {
         /// How.
         end: End,
     },
+    /// The supervisor has found that the last end of the service was a failure, for this reason.
+    Failed(String),
     /// A forked child has ended that was never seen.
     ChildEnded(Child),
     /// A process was asked to stop or to reload, or runs its program anew.

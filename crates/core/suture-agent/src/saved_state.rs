@@ -111,7 +111,8 @@ impl Memory {
         serde_json::to_string(&document).unwrap_or_default()
     }
 
-    pub(crate) fn has_passed(&self, bundle: &str) -> bool {
+    /// Whether the bundle with this digest has passed its probation.
+    pub fn has_passed(&self, bundle: &str) -> bool {
         self.passed.contains(bundle)
     }
 

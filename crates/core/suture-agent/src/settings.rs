@@ -2,6 +2,7 @@
 
 mod fleet;
 mod group;
+mod instance;
 mod update;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use thiserror::Error;
 
 pub use self::fleet::{CheckpointMethod, CheckpointSettings, ServerOptions, ServerSettings};
 pub use self::group::{EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver, RedisLogin, Website};
+pub use self::instance::{InstanceRule, KubernetesSettings};
 pub use self::update::UpdateSettings;
 use crate::catalog::{Bundle, Process};
 use crate::health::{Check, Probe};
@@ -57,6 +59,10 @@ pub struct Settings {
     pub signals: Vec<SignalSettings>,
     /// The members of consensus groups on this node.
     pub groups: Vec<GroupSettings>,
+    /// The services that are instances.
+    pub instances: Vec<InstanceRule>,
+    /// The pods whose containers are instances.
+    pub kubernetes: Option<KubernetesSettings>,
 }
 
 /// Where bundles come from.
@@ -174,6 +180,9 @@ struct File {
     group: Vec<toml::Spanned<group::GroupTable>>,
     #[serde(default)]
     patch: Vec<Patch>,
+    #[serde(default)]
+    instance: Vec<toml::Spanned<instance::InstanceTable>>,
+    kubernetes: Option<KubernetesSettings>,
 }
 
 #[derive(Deserialize)]
@@ -337,6 +346,8 @@ impl Settings {
         Ok(Self {
             source,
             groups,
+            instances: instance::all(file.instance).map_err(|(offset, what)| at(offset, what))?,
+            kubernetes: file.kubernetes,
             trust: file.trust,
             list_software: file.list_software == Some(true),
             unverified: file.unverified.is_some_and(toml::Spanned::into_inner),

@@ -14,6 +14,7 @@ pub mod amendment;
 pub mod drill;
 mod error;
 pub mod exposure;
+pub mod instance;
 pub mod listing;
 pub mod node;
 pub mod proposal;

@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 
 use crate::act::Act;
 use crate::exposure::ProcessGroup;
+use crate::instance::Incarnation;
 use crate::listing::Listing;
 use crate::signal::Sample;
 use crate::software::{Linked, Service};
@@ -82,6 +83,10 @@ pub struct DesiredState {
     /// How many signatures on changes of the trust root the server has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub amendments: Option<u64>,
+    /// The same for each instance that the server has placed on this machine, by the agent's name for it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(no_recursion)]
+    pub instances: BTreeMap<String, DesiredState>,
 }
 
 /// The part of a node in one rollout.
@@ -165,10 +170,17 @@ pub struct NodeReport {
     pub samples: Vec<Sample>,
     /// The result of the audit that is due.
     pub audit: Option<MemoryAudit>,
+    /// All instances, if the agent's settings have any. One whose state is unknown has no report.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub instances: Option<BTreeMap<String, Option<NodeReport>>>,
+    /// In the report of a pod's container, which one that is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<Box<Incarnation>>,
 }
 
 /// The answer to a report.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Receipt {
     /// How far the log is.
     pub position: Position,
@@ -181,6 +193,10 @@ pub struct Receipt {
     /// The index in [`Listing::linked`] of a filter that the server lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wants_linked: Option<usize>,
+    /// The instances whose lists of software the server has, each with the filter that it lacks. Older servers know no instances.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub instances: Option<BTreeMap<String, Option<usize>>>,
 }
 
 /// How a machine gets an identity of its own.

@@ -10,6 +10,7 @@ use suture_audit_log::{Actor, Draft, Entry, Outcome, Subject, Value};
 use suture_rollout::{Desired, Event, Node, Plan, Term};
 
 use crate::act::Act;
+use crate::instance::Placement;
 use crate::node::MemoryAudit;
 use crate::view::LogLine;
 pub use words::cloned;
@@ -59,6 +60,17 @@ pub enum Record {
         /// The SHA-256 of the machine's public key.
         key: String,
     },
+    /// The agent on a node of Kubernetes has proved its service account.
+    Admitted {
+        /// The node's name.
+        node: String,
+        /// The SHA-256 of the agent's public key.
+        key: String,
+    },
+    /// An instance has appeared, moved or changed.
+    Placed(Placement),
+    /// This instance, or this node of Kubernetes, is gone for good.
+    Ended(String),
     /// The last invitation of this node also has what the node had before.
     Kept(Node),
     /// A node runs a build that a proposal patches, and gets its label.

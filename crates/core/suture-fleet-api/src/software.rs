@@ -219,4 +219,7 @@ pub struct ServiceView {
     pub service: Service,
     /// The nodes whose settings cover it. There are none for a daemon that no node can patch.
     pub nodes: Vec<String>,
+    /// The images that it runs from, as `NAME@DIGEST`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub images: BTreeSet<String>,
 }

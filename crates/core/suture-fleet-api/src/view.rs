@@ -91,6 +91,9 @@ pub struct NodeView {
     /// Present while several machines report as this node: which, and what to do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cloned: Option<String>,
+    /// Where it runs, if it is an instance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<crate::instance::Place>,
     /// The groups of which its agent reports a member.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub member_of: Vec<String>,

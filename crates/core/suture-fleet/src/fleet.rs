@@ -7,7 +7,9 @@ mod desired;
 mod exposure;
 mod fixes;
 mod followers;
+mod instances;
 mod joining;
+mod pods;
 mod proposals;
 mod refusals;
 mod reports;
@@ -42,6 +44,7 @@ use crate::nodes::{Nodes, SILENCE, Standing};
 use crate::pools::Pools;
 use crate::terms::Terms;
 pub use consensus::{Assessment, BundleSource};
+pub use pods::Notice;
 pub use scans::ReceivedScan;
 pub use tick::Question;
 pub use traffic::TrafficTask;
@@ -106,6 +109,8 @@ pub struct Fleet {
     /// What each node has last listed.
     #[serde(skip)]
     software: Lists,
+    #[serde(skip)]
+    cluster: pods::Cluster,
     drills: Calendar,
     signers: signers::Signers,
     traffic: traffic::Traffic,
@@ -149,6 +154,7 @@ impl Fleet {
             scans: scans::Scans::default(),
             amendments: Vec::new(),
             software: Lists::default(),
+            cluster: pods::Cluster::default(),
             signers: signers::Signers::default(),
             traffic: traffic::Traffic::default(),
             history: History::default(),
@@ -267,6 +273,9 @@ impl Fleet {
             Record::EntriesLost(_, term) => _ = self.terms.lost.insert(*term),
             Record::Acted { by, act, .. } => self.apply_act(by, act)?,
             Record::Joined { node, token, key } => self.apply_join(node, token, key)?,
+            Record::Admitted { node, key } => self.apply_admission(node, key),
+            Record::Placed(placement) => self.apply_placement(placement),
+            Record::Ended(node) => self.apply_end(node)?,
             Record::Kept(node) => self.nodes.keep(node)?,
             Record::Runs { node, subject } => {
                 self.nodes
@@ -305,7 +314,7 @@ impl Fleet {
                 }
                 match event {
                     Event::Ordered(node, _) => _ = self.in_flight.insert((name.clone(), node.clone())),
-                    Event::Confirmed(node) | Event::Replaced(node) => {
+                    Event::Confirmed(node) | Event::Replaced(node) | Event::Forgotten(node) => {
                         _ = self.in_flight.remove(&(name.clone(), node.clone()));
                     }
                     Event::Recognized(node)

@@ -78,7 +78,7 @@ impl GatedRollout {
             {
                 self.overtaken.clear();
             }
-            Event::Ordered(node, _) => _ = self.overtaken.remove(node),
+            Event::Ordered(node, _) | Event::Forgotten(node) => _ = self.overtaken.remove(node),
             Event::Completed => self.completed = Some(now),
             _ => {}
         }

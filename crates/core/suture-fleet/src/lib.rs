@@ -26,5 +26,7 @@ mod terms;
 mod turns;
 
 pub use access::{Access, Roles};
-pub use fleet::{Assessment, Bundle, BundleSource, Facilities, Fleet, Question, ReceivedScan, TrafficTask};
+pub use fleet::{
+    Assessment, Bundle, BundleSource, Facilities, Fleet, Notice, Question, ReceivedScan, TrafficTask,
+};
 pub use mixing::{Mixed, Mixing};

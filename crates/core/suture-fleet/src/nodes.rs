@@ -1,6 +1,6 @@
 //! The machines of a fleet: who is invited, whose certificates count, and what each reported last.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use suture_fleet_api::ApiError;
 use suture_fleet_api::ErrorKind::{NotFound, Unauthenticated};
 use suture_fleet_api::exposure::ProcessGroup;
+use suture_fleet_api::instance::Place;
 use suture_fleet_api::node::{MemoryAudit, NodeReport, PatchReport, Peer};
 use suture_fleet_api::view::{NodeState, NodeView};
 use suture_rollout::{Node, Observed};
@@ -24,6 +25,8 @@ pub(crate) struct Nodes {
     pub(crate) by_name: BTreeMap<String, Machine>,
     /// By the SHA-256 of the token's secret.
     pub(crate) invitations: BTreeMap<String, Invitation>,
+    /// The names of the instances on each host.
+    pub(crate) hosted: BTreeMap<String, BTreeSet<String>>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -61,6 +64,10 @@ pub(crate) struct Machine {
     /// Present while several machines report with its identity: which, and what to do.
     pub(crate) cloned: Option<String>,
     pub(crate) turns: Turns,
+    /// Where it runs, if it is an instance.
+    pub(crate) place: Option<Place>,
+    /// Whether it is a node of Kubernetes. Only its instances are patched.
+    pub(crate) is_carrier: bool,
 }
 
 impl Machine {
@@ -76,7 +83,25 @@ impl Machine {
 
     /// Whether rollouts count it.
     pub(crate) fn exists(&self) -> bool {
-        self.has_joined && self.standing != Standing::Retired
+        self.has_joined && self.standing != Standing::Retired && !self.is_carrier
+    }
+
+    /// Whether it is an instance or has some. Nobody has chosen it for a program, so a rollout counts it only if it runs that.
+    pub(crate) fn is_found(&self) -> bool {
+        self.place.is_some() || self.last.as_ref().is_some_and(|(_, last)| last.instances.is_some())
+    }
+
+    /// The image of a pod's container.
+    pub(crate) fn image(&self) -> Option<&str> {
+        self.place.as_ref().map(|place| place.image.as_str()).filter(|image| !image.is_empty())
+    }
+
+    /// Why there is no report, and the remedy.
+    pub(crate) fn silence(&self) -> (&'static str, &'static str) {
+        match self.image() {
+            Some(_) => ("no agent reports the pod", "check the agent on its node, which must be x86-64"),
+            None => ("the node doesn't report", "start its agent, or run `suture fleet retire`"),
+        }
     }
 
     pub(crate) fn state(&self, clock: Duration) -> NodeState {
@@ -103,6 +128,7 @@ impl Machine {
             audit: self.audit.clone(),
             machine: report.and_then(|report| report.machine.clone()),
             cloned: self.cloned.clone(),
+            place: self.place.clone(),
             member_of: report
                 .iter()
                 .flat_map(|report| &report.groups)

@@ -44,13 +44,18 @@ pub fn bare_groups(groups: &BTreeSet<String>) -> BTreeSet<String> {
     EARLIER_PRESETS.into_iter().filter(is_bare).map(str::to_owned).collect()
 }
 
+/// The name that all members of the group with this identity have for it.
+pub fn group_name(preset: &str, identity: &str) -> String {
+    format!("{preset}-{:.8}", Digest::of(identity.as_bytes()).to_string())
+}
+
 impl Invitation {
     /// The name that all members of the group with this identity have for it in this fleet.
     pub fn group_name(&self, preset: &str, identity: &str) -> String {
         if self.bare_groups.as_ref().map_or(EARLIER_PRESETS.contains(&preset), |bare| bare.contains(preset)) {
             return preset.to_owned();
         }
-        format!("{preset}-{:.8}", Digest::of(identity.as_bytes()).to_string())
+        group_name(preset, identity)
     }
 
     /// One word, which a shell takes as it is.

@@ -22,6 +22,8 @@ pub enum Event {
     Joined(Node),
     /// This node no longer exists.
     Retired(String),
+    /// This retired node will never return, as a deleted pod won't. Only its alarms stay.
+    Forgotten(String),
     /// Another machine has the name of this node. Nothing that was known of the last one counts.
     Replaced(String),
     /// The machine that took this name turns out to have what the last one had, which counts again.

@@ -21,6 +21,8 @@ pub enum Input {
     Join(Node),
     /// The node with this name no longer exists.
     Retire(String),
+    /// The same, and its processes have ended, so nothing needs to be kept of it.
+    Forget(String),
     /// A machine has joined under this name, which another had. Send it before [`Self::Join`].
     Replace(String),
     /// The node with this name reports.

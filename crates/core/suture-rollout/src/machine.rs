@@ -89,10 +89,11 @@ impl Rollout {
             Input::Lead(term) if term == self.state.generation.term || !is_on(Guard::Terms) => {}
             Input::Lead(term) => self.record(Event::LeaderChanged(term)),
             Input::Join(node) => self.join(node),
-            Input::Retire(node) => {
-                if !self.member(&node)?.retired {
-                    self.record(Event::Retired(node));
-                }
+            Input::Retire(node) => self.retire(&node)?,
+            Input::Forget(node) => {
+                self.retire(&node)?;
+                self.seen.forget(&node, self.state.members[&node].slot);
+                self.record(Event::Forgotten(node));
             }
             Input::Replace(node) => self.replace_machine(&node)?,
             Input::Report(node, report) => {
@@ -125,6 +126,13 @@ impl Rollout {
     pub fn take_repeated(&mut self, now: Timestamp, node: &str, report: &Report) -> bool {
         self.seen.set_time(now);
         self.seen.renew(node, report)
+    }
+
+    fn retire(&mut self, node: &str) -> Result<(), Refusal> {
+        if !self.member(node)?.retired {
+            self.record(Event::Retired(node.to_owned()));
+        }
+        Ok(())
     }
 
     fn join(&mut self, node: Node) {

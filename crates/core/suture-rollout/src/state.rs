@@ -27,6 +27,8 @@ pub struct State {
     /// The current term, and the serial of the last order.
     pub(crate) generation: Generation,
     pub(crate) members: BTreeMap<String, Member>,
+    /// The slots of forgotten members.
+    free_slots: Vec<usize>,
     pub(crate) pause: Option<Signed>,
     pub(crate) hold: Option<Signed>,
     /// Alarms that no operator has acknowledged.
@@ -93,6 +95,7 @@ impl State {
             stage: 0,
             generation: Generation::default(),
             members: BTreeMap::new(),
+            free_slots: Vec::new(),
             pause: None,
             hold: None,
             alarms: BTreeMap::new(),
@@ -252,8 +255,9 @@ impl State {
                 self.orders_may_be_lost |= !is_first && before.timeline != term.timeline;
             }
             Event::Joined(node) => {
-                let new = Member { slot: self.members.len(), ..Member::default() };
-                let member = self.members.entry(node.name.clone()).or_insert(new);
+                let next = self.members.len();
+                let new = || Member { slot: self.free_slots.pop().unwrap_or(next), ..Member::default() };
+                let member = self.members.entry(node.name.clone()).or_insert_with(new);
                 (member.node, member.retired) = (node.clone(), false);
                 member.has_labels = node.has(&self.plan.labels);
                 member.declared = self.plan.groups_of(&node.name);
@@ -264,6 +268,9 @@ impl State {
                 (member.retired, member.fixed, member.gone) = (true, false, false);
                 self.end_lapse(node)?;
                 self.seat(node, None)?;
+            }
+            Event::Forgotten(node) => {
+                self.free_slots.push(self.members.remove(node).filter(|member| member.retired)?.slot)
             }
             Event::Replaced(node) => {
                 self.end_lapse(node)?;
@@ -384,7 +391,9 @@ impl State {
                 (self.pause, self.hold) = (None, None);
                 for (alarm, (_, text)) in std::mem::take(&mut self.alarms) {
                     match alarm {
-                        Alarm::Harm(node) => self.members.get_mut(&node)?.acknowledged = Some(text),
+                        Alarm::Harm(node) if let Some(member) = self.members.get_mut(&node) => {
+                            member.acknowledged = Some(text)
+                        }
                         Alarm::Gate(gate) => _ = self.acknowledged_gates.insert(gate),
                         _ => {}
                     }

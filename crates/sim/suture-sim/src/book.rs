@@ -117,6 +117,10 @@ impl Book {
                 let entry = self.entry(node);
                 (entry.is_in_fleet, entry.is_fixed, entry.is_gone, entry.is_exposed) = Default::default();
             }
+            Event::Forgotten(node) => {
+                let entry = self.entry(node);
+                *entry = Entry { is_planned: entry.is_planned, ..Entry::default() };
+            }
             Event::Fixed(node, is_fixed) => self.entry(node).is_fixed = *is_fixed,
             Event::Gone(node, is_gone) => self.entry(node).is_gone = *is_gone,
             Event::Exposed(node, ..) => self.entry(node).is_exposed = true,

@@ -72,6 +72,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         Event::LeaderChanged(term) => format!("a server leads in term {}.{}", term.timeline, term.epoch),
         Event::Replaced(node) => format!("{node} is a new machine"),
         Event::Recognized(node) => format!("{node} has what the last machine had"),
+        Event::Forgotten(node) => format!("{node} is forgotten"),
         Event::Retired(node) => format!("{node} leaves the fleet"),
         Event::Accepted(signed) => request(signed),
         Event::Ordered(node, order) => {

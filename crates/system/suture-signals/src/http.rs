@@ -1,7 +1,7 @@
 //! HTTP requests that are bounded in time and size. Errors never show a URL, which may hold a password.
 
 use std::error::Error;
-use std::fs::File;
+
 use std::io::Read as _;
 use std::path::Path;
 use std::time::Duration;
@@ -10,6 +10,8 @@ use reqwest::blocking::{Client, RequestBuilder};
 use reqwest::redirect::Policy;
 use reqwest::{Certificate, Identity, Method, StatusCode, Url};
 use suture_agent::Website;
+
+use crate::inside;
 
 const BODY_BYTES_MAX: u64 = 16 << 20;
 const PEM_BYTES_MAX: u64 = 1 << 20;
@@ -31,7 +33,7 @@ impl Resource {
     pub(crate) fn of(site: &Website, timeout: Duration) -> Result<Self, String> {
         let url = url(&site.url)?;
         // An idle connection would occupy a worker of the service that is measured.
-        let mut client = Client::builder().no_proxy().redirect(Policy::none()).pool_max_idle_per_host(0);
+        let mut client = inside::http_client().redirect(Policy::none()).pool_max_idle_per_host(0);
         if url.scheme() == "http" {
             // The machine may have no certificates.
             client = client.tls_certs_only([]);
@@ -91,7 +93,7 @@ pub(crate) fn url(text: &str) -> Result<Url, String> {
 
 fn pem(path: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(PEM_BYTES_MAX).read_to_end(&mut bytes));
+    let read = inside::open(path).and_then(|file| file.take(PEM_BYTES_MAX).read_to_end(&mut bytes));
     read.map(|_| bytes).map_err(|error| format!("`{}` can't be read: {error}", path.display()))
 }
 
@@ -113,7 +115,7 @@ pub(crate) fn fetch(request: RequestBuilder) -> Result<String, String> {
 
 /// Whether a page answers without an error, after any redirections.
 pub(crate) fn visit(text: &str, timeout: Duration) -> Result<(), String> {
-    let client = Client::builder().no_proxy().timeout(timeout);
+    let client = inside::http_client().timeout(timeout);
     let client = if url(text)?.scheme() == "http" { client.tls_certs_only([]) } else { client };
     let answer = client.build().and_then(|client| client.get(text).send());
     let status = answer.map_err(|error| cause(&error.without_url()))?.status();

@@ -16,6 +16,7 @@ mod endpoint;
 pub mod exposition;
 pub mod groups;
 mod http;
+mod inside;
 mod logs;
 mod monitoring;
 mod password;
@@ -27,6 +28,7 @@ pub mod resp;
 mod sampler;
 mod source;
 
+pub use inside::inside;
 pub use monitoring::Monitoring;
 pub use probes::check;
 pub use sampler::Sampler;

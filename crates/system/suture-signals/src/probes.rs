@@ -1,7 +1,7 @@
 //! Tries a service: with a command, an HTTP request or a TCP connection.
 
 use std::io;
-use std::net::{TcpStream, ToSocketAddrs as _};
+use std::net::TcpStream;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -67,6 +67,7 @@ pub fn check(check: &suture_agent::Check, pids: &[i32]) -> Result<(), String> {
             .map(drop)
             .map_err(|why| format!("it {why}")),
         Probe::Tcp(address) => connect(address, timeout).map(drop).map_err(|why| why.to_string()),
+        Probe::Ready => Err("only the agent of a pod knows that".to_owned()),
         Probe::Http(url) => http::visit(url, timeout),
         Probe::MemoryMib(most) => each(pids, |pid| {
             let used = process::memory_in_use(pid)? >> 20;
@@ -125,7 +126,7 @@ pub(crate) fn host_and_port(address: &str) -> Result<String, String> {
 /// `localhost` has two addresses, and a server may listen on either.
 pub(crate) fn connect(address: &str, timeout: Duration) -> io::Result<TcpStream> {
     let mut result = Err(io::Error::other("the name has no address"));
-    for address in address.to_socket_addrs()? {
+    for address in crate::inside::addresses(address)? {
         result = result.or_else(|_| TcpStream::connect_timeout(&address, timeout));
     }
     result

@@ -48,6 +48,12 @@ impl Sampler {
         })
     }
 
+    /// Takes over what an earlier one knows about the processes, so that it counts their restart.
+    #[must_use]
+    pub fn continuing(self, earlier: Self) -> Self {
+        Self { processes: earlier.processes, ..self }
+    }
+
     /// The names of all signals that a node with these settings has.
     pub fn names(settings: &[SignalSettings]) -> Vec<String> {
         processes::NAMES.map(String::from).into_iter().chain(settings.iter().flat_map(names)).collect()
@@ -55,8 +61,18 @@ impl Sampler {
 
     /// What happened since the last call, and why signals are missing. It waits for at most 0.4 s.
     pub fn sample(&mut self, pids: &[i32]) -> (BTreeMap<String, Reading>, Vec<String>) {
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = self.begin();
+        self.collect(pids, deadline)
+    }
+
+    /// The first half of [`Self::sample`], so that several samplers wait side by side. Returns the deadline.
+    pub fn begin(&mut self) -> Instant {
         self.workers.iter_mut().for_each(Worker::ask);
+        Instant::now() + TIMEOUT
+    }
+
+    /// The second half.
+    pub fn collect(&mut self, pids: &[i32], deadline: Instant) -> (BTreeMap<String, Reading>, Vec<String>) {
         let (mut readings, mut problems) = (self.processes.read(pids), Vec::new());
         for worker in &mut self.workers {
             let outcomes = worker.wait(deadline).unwrap_or_else(|why| {
@@ -161,7 +177,9 @@ impl Worker {
         let ((questions, asked), (answer, answers)) = (mpsc::channel(), mpsc::channel());
         std::thread::Builder::new()
             .name("signal".into())
-            .spawn(move || asked.iter().try_for_each(|()| answer.send(source.read())))
+            .spawn(crate::inside::inherited(move || {
+                asked.iter().try_for_each(|()| answer.send(source.read()))
+            }))
             .map_err(|error| Error { place: names.join(", "), what: error.to_string() })?;
         Ok(Self { names, questions, answers, busy_since: None })
     }

@@ -1,17 +1,20 @@
-//! Follows the settings, the bundles and the channel.
+//! Follows the settings, the bundles and the channel or the server.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-use suture_agent::{Bundle, Input, Source};
+use suture_agent::member::Event;
+use suture_agent::{Bundle, Source};
 use suture_os::command::{Leftovers, succeed};
 
 use super::Driver;
 use crate::catalog;
 use crate::inputs::Fingerprint;
+use crate::link::News;
 use crate::messages::Message;
+use crate::permit::{self, Trust};
 use crate::settings::read_settings;
-use crate::worker::Request;
+use crate::worker::{Prepare, Request};
 
 /// How often the policy is evaluated again for unchanged files: rules may depend on the time.
 const RULES_EVERY: Duration = Duration::from_mins(5);
@@ -27,15 +30,20 @@ impl Driver {
             self.settings_seen = seen;
             let server = |source: &Source| matches!(source, Source::Server(_)).then(|| source.clone());
             match read_settings(&self.settings_file) {
-                Ok(settings) if server(&settings.source) != server(&self.settings.source) => {
-                    let text = "[server] has changed: restart the agent to use the new settings";
+                Ok(settings)
+                    if server(&settings.source) != server(&self.settings.source)
+                        || settings.kubernetes != self.settings.kubernetes =>
+                {
+                    let text =
+                        "[kubernetes] or [server] has changed: restart the agent to use the new settings";
                     self.problems.set("settings", Some(text.to_owned()));
                 }
                 Ok(settings) => {
                     self.problems.set("settings", None);
                     self.settings = settings.clone();
                     self.due.fetch = Duration::ZERO;
-                    self.step(Input::Settings(settings));
+                    self.instances.configure(&settings);
+                    self.machine.configure(settings);
                     tracing::info!("the settings were read again");
                 }
                 // The previous settings stay in force.
@@ -43,7 +51,7 @@ impl Driver {
             }
         }
         self.fetch(now);
-        let directory = self.directory();
+        let directory = self.machine.directory();
         let seen = catalog::fingerprint(&directory, &self.settings);
         if !self.is_cataloging && (seen != self.catalog_seen || self.due.rules <= now) {
             match catalog::files(&directory, &self.settings) {
@@ -60,11 +68,27 @@ impl Driver {
 
     /// Has a worker read and authorize the bundles.
     fn catalog(&mut self, files: Vec<PathBuf>) {
-        let request = Request::Catalog(self.prepare(files));
+        let trust = Trust::of(&self.settings);
+        if let Some(signers) = self.common.link().map(|link| permit::signers(&trust, &link.fleet_id)) {
+            self.keepers().for_each(|keeper| keeper.step_member(Event::Trust(signers.clone())));
+        }
         self.is_cataloging = true;
-        self.read_signers();
-        self.begin_check_of_fetched();
-        self.work_on(&request, Message::Cataloged);
+        self.checking.append(&mut self.arrived);
+        self.common.work_on(&Request::Catalog(Prepare { files, trust }), &self.settings, Message::Cataloged);
+    }
+
+    pub(super) fn take_news(&mut self, news: News) {
+        match news {
+            News::Desired(desired) => {
+                self.machine.desire(&desired);
+                self.instances.desire(desired.instances);
+            }
+            News::Fetched(files, Ok(())) => {
+                self.arrived.push(files);
+                (self.due.files, self.due.rules) = (Duration::ZERO, Duration::ZERO);
+            }
+            News::Fetched(files, failed) => self.keepers().for_each(|keeper| keeper.fetched(&files, &failed)),
+        }
     }
 
     fn fetch(&mut self, now: Duration) {
@@ -76,11 +100,15 @@ impl Driver {
         self.is_fetching = true;
         let mut command = std::process::Command::new("/proc/self/exe");
         command.arg("fetch").arg(url).arg("--root").arg(root);
-        command.arg("--datastore").arg(self.state.datastore()).arg("--out").arg(self.state.fetched());
+        command
+            .arg("--datastore")
+            .arg(self.common.state.datastore())
+            .arg("--out")
+            .arg(self.common.state.fetched());
         for identity in identities {
             command.arg("--identity").arg(identity);
         }
-        let agent = self.sender.clone();
+        let agent = self.common.sender.clone();
         std::thread::spawn(move || {
             let fetched = succeed(&mut command, FETCH_TIMEOUT, Leftovers::Kill);
             let _ = agent
@@ -93,20 +121,20 @@ impl Driver {
         match bundles {
             Ok(bundles) => {
                 self.problems.set("catalog", None);
-                let before: Vec<String> = self.agent.builds().into_iter().map(str::to_owned).collect();
-                self.step(Input::Catalog(bundles));
-                self.end_check_of_fetched();
-                // Processes may have loaded libraries since they were examined.
-                if self.agent.watches_libraries()
-                    || !self.agent.builds().into_iter().eq(before.iter().map(String::as_str))
-                {
-                    self.observer.forget_processes();
+                let checked = std::mem::take(&mut self.checking);
+                for keeper in self.keepers() {
+                    keeper.take_catalog(&bundles);
+                    for files in &checked {
+                        keeper.fetched(files, &Ok(()));
+                    }
                 }
-                self.due.processes = Duration::ZERO;
+                if !self.arrived.is_empty() {
+                    self.due.files = Duration::ZERO;
+                }
                 self.due.ready = Duration::ZERO;
             }
             Err(why) => {
-                self.due.rules = self.now() + RULES_RETRY;
+                self.due.rules = self.common.now() + RULES_RETRY;
                 self.problems.set("catalog", Some(format!("the bundles can't be verified: {why}")));
             }
         }

@@ -1,6 +1,7 @@
 //! Fetches bundles and their statements by digest. Statements are only ever added, so the server
 //! can't take back a refusal.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use suture_host::trust::statement_file;
 use suture_host::{Failure, files};
 use suture_trust::{Digest, Envelope, read_lines};
 
-use super::{Link, News, Retry};
+use super::{Link, News, Retry, Shared};
 
 /// How often it is checked that the bundles are still on disk.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -23,19 +24,23 @@ struct Downloads<'a> {
     unwritten: BTreeMap<String, Vec<Envelope>>,
 }
 
+/// The files that each keeper waits for or has.
+fn wanted_by(shared: &Shared) -> BTreeSet<(Files, u64)> {
+    let outboxes = shared.units.values().map(|unit| &unit.outbox);
+    outboxes.flat_map(|outbox| outbox.files.iter().map(|files| (files.clone(), outbox.id))).collect()
+}
+
 pub(super) fn keep(link: &Link, directory: &Path) {
     let mut downloads = Downloads { directory, unwritten: BTreeMap::new() };
-    let (mut done, mut retry) = (BTreeSet::<Files>::new(), Retry::default());
+    let (mut done, mut retry) = (BTreeSet::<(Files, u64)>::new(), Retry::default());
     let get = |digest: &str| link.client().file(digest).map_err(|why| Failure::unexpected(why.message));
     loop {
-        let wanted = link.lock().outbox.files.clone();
-        done.retain(|files| wanted.contains(files) && directory.join(bundle_file(&files.bundle)).exists());
-        for files in &wanted {
-            if !done.contains(files) {
-                let result = downloads.fetch(files, &get).map_err(|failure| failure.in_one_line());
-                done.extend(result.is_ok().then(|| files.clone()));
-                (link.tell)(News::Fetched(files.clone(), result));
-            }
+        let wanted = wanted_by(&link.lock());
+        done.retain(|need| wanted.contains(need) && directory.join(bundle_file(&need.0.bundle)).exists());
+        for files in wanted.difference(&done).map(|(files, _)| files.clone()).collect::<BTreeSet<_>>() {
+            let result = downloads.fetch(&files, &get).map_err(|failure| failure.in_one_line());
+            done.extend(wanted.iter().filter(|need| need.0 == files && result.is_ok()).cloned());
+            (link.tell)(News::Fetched(files, result));
         }
         let pause = if done.len() < wanted.len() {
             retry.delay()
@@ -43,7 +48,9 @@ pub(super) fn keep(link: &Link, directory: &Path) {
             retry = Retry::default();
             LOOK_EVERY
         };
-        drop(link.wait(pause, |shared| shared.outbox.files != wanted));
+        let compared = Cell::new(None);
+        let is_new = |shared: &Shared| compared.replace(Some(shared.revision)) != Some(shared.revision);
+        drop(link.wait(pause, |shared| is_new(shared) && wanted_by(shared) != wanted));
     }
 }
 

@@ -1,6 +1,6 @@
-//! Measures the signals each second, and sends the reports.
+//! Sends the reports. Each has the machine and all of its instances.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
 use std::thread::sleep;
@@ -10,18 +10,18 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use suture_agent::{Sequence, report_interval};
 use suture_fleet_api::ErrorKind;
-use suture_fleet_api::node::{NodeReport, Position, Remedy};
+use suture_fleet_api::node::{NodeReport, Position, Receipt, Remedy};
 use suture_fleet_api::signal::Sample;
 use suture_host::files;
 use suture_rollout::Term;
 use suture_signals::Sampler;
 
+use super::sample::{EVERY as SAMPLE_EVERY, KEPT_MAX};
 use super::software::Software;
-use super::{Link, REQUEST_GAP, Retry};
+use super::{Link, Outbox, REQUEST_GAP, Retry, Shared, Unit};
 
-const SAMPLE_EVERY: Duration = Duration::from_secs(1);
-/// How many samples wait for a server that is away.
-const SAMPLES_MAX: usize = 120;
+/// The most samples in one report.
+const SAMPLES_MAX: usize = 4000;
 /// The least time between two writes of the server's position.
 const STORE_EVERY: Duration = Duration::from_secs(5);
 /// On a slow link, a large filter must not hold up every report.
@@ -46,14 +46,59 @@ struct Reporter<'a> {
     seen: Position,
     /// The number of the last receipt.
     receipt: Option<u64>,
-    /// The list of software that a leader has taken, with its term and the name that the node had.
-    listed: Option<(Term, Option<String>, Arc<Software>)>,
-    /// The filter of that list which the server has asked for.
-    wanted_filter: Option<usize>,
+    /// The term of the last receipt, and the name that the node had.
+    leader: Option<(Term, Option<String>)>,
+    /// For the machine and each instance, by name.
+    sent: BTreeMap<String, Sent>,
     /// No filter is sent before this time.
     next_filter: Instant,
+}
+
+/// What the server has of the machine or of one instance.
+#[derive(Default)]
+struct Sent {
+    /// The list of software that the leader has taken.
+    listed: Option<Arc<Software>>,
+    /// The list in the last report.
+    offered: Option<Arc<Software>>,
+    /// The number of the last report with its list.
+    turn: u64,
+    /// The filter of the list which the server has asked for.
+    wanted_filter: Option<usize>,
     /// The samples without a receipt, and when they were taken.
     samples: VecDeque<(Instant, Sample)>,
+}
+
+impl Sent {
+    fn lacks(&self, unit: &Unit) -> bool {
+        let is_new = |list| self.listed.as_ref().is_none_or(|known| !Arc::ptr_eq(known, list));
+        unit.outbox.lists_software
+            && unit.outbox.patches.is_some()
+            && unit.software.as_ref().is_some_and(is_new)
+    }
+
+    fn report(&self, outbox: &Outbox, filter: Option<usize>) -> Option<NodeReport> {
+        let aged = |(taken, sample): &(Instant, Sample)| Sample {
+            age_ms: u32::try_from(taken.elapsed().as_millis()).unwrap_or(u32::MAX),
+            ..sample.clone()
+        };
+        Some(NodeReport {
+            patches: outbox.patches.clone()?,
+            groups: outbox.groups.clone(),
+            consensus: outbox.consensus.clone(),
+            signals: Sampler::names(&outbox.signals),
+            processes: Some(outbox.processes.clone()),
+            software: self.offered.as_ref().map(|list| list.services.clone()),
+            listing: self.offered.as_ref().map(|list| Box::new(list.listing.clone())),
+            lists_software: outbox.lists_software,
+            linked: filter.and_then(|index| self.listed.as_ref()?.filters.get(index).cloned().map(Box::new)),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            samples: self.samples.iter().map(aged).collect(),
+            audit: outbox.audit.clone(),
+            incarnation: outbox.incarnation.clone().map(Box::new),
+            ..NodeReport::default()
+        })
+    }
 }
 
 pub(super) fn keep(link: &Link, path: &Path) {
@@ -70,10 +115,9 @@ pub(super) fn keep(link: &Link, path: &Path) {
         sequence,
         seen,
         receipt: None,
-        listed: None,
-        wanted_filter: None,
+        leader: None,
+        sent: BTreeMap::new(),
         next_filter: Instant::now(),
-        samples: VecDeque::new(),
     }
     .run();
 }
@@ -90,14 +134,12 @@ impl Reporter<'_> {
         let (mut retry, mut pause) = (Retry::default(), report_interval(0));
         let mut follows_samples = false;
         loop {
-            drop(
-                self.link.wait(pause, |shared| {
-                    shared.is_report_due || follows_samples && !shared.samples.is_empty()
-                }),
-            );
+            drop(self.link.wait(pause, |shared| {
+                shared.is_report_due || follows_samples && !shared.units[""].samples.is_empty()
+            }));
             follows_samples = false;
             let client = self.link.client();
-            let Some((report, software)) = self.report() else { continue };
+            let Some((report, has_filter)) = self.report() else { continue };
             self.store();
             let sent = Instant::now();
             let answer = client.report(&report);
@@ -105,27 +147,28 @@ impl Reporter<'_> {
                 .problem("report", answer.as_ref().err().map(|why| format!("no reports can be sent: {why}")));
             // Samples that the server refuses must not keep the rest of a report from it.
             if !answer.as_ref().is_err_and(|why| why.code != ErrorKind::BadInput) {
-                self.samples.clear();
+                self.sent.values_mut().for_each(|sent| sent.samples.clear());
             }
-            if answer.is_err() && report.linked.is_some() {
+            if answer.is_err() && has_filter {
                 self.next_filter = Instant::now() + FILTER_RETRY_AFTER;
             }
             sleep(REQUEST_GAP.saturating_sub(sent.elapsed()));
             pause = if let Ok(receipt) = answer {
                 (retry, self.seen) = (Retry::default(), self.seen.max(receipt.position));
                 self.receipt = receipt.number;
+                let is_ignored =
+                    report.instances.is_some() && receipt.instances.is_none() && receipt.cloned.is_none();
+                self.link.problem(
+                    "instances",
+                    is_ignored.then(|| {
+                        "the server is of an earlier release, and patches no instances; upgrade it".to_owned()
+                    }),
+                );
                 self.link.problem("cloned", receipt.cloned.map(|_| CLONED.to_owned()));
                 let mut shared = self.link.lock();
                 shared.must_rejoin =
                     receipt.cloned.is_some_and(|remedy| shared.must_rejoin || remedy == Remedy::Rejoin);
-                let term = receipt.position.term;
-                self.listed = software.map(|list| (term, shared.node.clone(), list)).or(self.listed.take());
-                shared.is_report_due |=
-                    self.listed.take_if(|(known, node, _)| *known != term || *node != shared.node).is_some();
-                // The server ignores the list of a clone.
-                self.listed.take_if(|_| receipt.cloned.is_some());
-                self.wanted_filter = receipt.wants_linked.filter(|_| sent >= self.next_filter);
-                shared.is_report_due |= self.wanted_filter.is_some();
+                shared.is_report_due |= self.take_receipt(&receipt, &shared, sent >= self.next_filter);
                 shared.last_report = Some(sent);
                 self.link.changed.notify_all();
                 // With one report for each sample, it goes out at once, and gates see harm a second sooner.
@@ -141,46 +184,68 @@ impl Reporter<'_> {
         }
     }
 
-    /// The next report, and the list of software that is in it.
-    fn report(&mut self) -> Option<(NodeReport, Option<Arc<Software>>)> {
-        let mut shared = self.link.lock();
-        shared.is_report_due = false;
-        for (taken, signals) in shared.samples.drain(..) {
-            self.samples.push_back((taken, Sample { sequence: self.sequence.take(), age_ms: 0, signals }));
+    /// Returns whether the server lacks a list or a filter that the next report would have.
+    fn take_receipt(&mut self, receipt: &Receipt, shared: &Shared, sends_filters: bool) -> bool {
+        let leader = (receipt.position.term, shared.node.clone());
+        let is_same = self.leader.replace(leader.clone()) == Some(leader);
+        let (mut is_due, mut is_ignored) = (false, false);
+        for (name, sent) in &mut self.sent {
+            // The server ignores the list of a clone, and of a pod that it doesn't know yet.
+            let of_instance = receipt.instances.as_ref().and_then(|all| all.get(name).copied());
+            let taken = if name.is_empty() {
+                receipt.cloned.is_none().then_some(receipt.wants_linked)
+            } else {
+                of_instance
+            };
+            is_ignored |= sent.offered.is_some() && taken.is_none();
+            sent.listed =
+                sent.offered.take().or(sent.listed.take().filter(|_| is_same)).filter(|_| taken.is_some());
+            sent.wanted_filter = taken.flatten().filter(|_| sends_filters);
+            is_due |=
+                sent.wanted_filter.is_some() || shared.units.get(name).is_some_and(|unit| sent.lacks(unit));
         }
-        self.samples.drain(..self.samples.len().saturating_sub(SAMPLES_MAX));
-        let aged = |(taken, sample): &(Instant, Sample)| Sample {
-            age_ms: u32::try_from(taken.elapsed().as_millis()).unwrap_or(u32::MAX),
-            ..sample.clone()
-        };
-        let sent = self.listed.as_ref().map(|(.., sent)| sent);
-        let lists_software = shared.outbox.lists_software;
-        let software = shared
-            .software
-            .clone()
-            .filter(|list| lists_software && sent.is_none_or(|sent| !Arc::ptr_eq(sent, list)));
-        let report = NodeReport {
-            patches: shared.outbox.patches.clone()?,
-            groups: shared.outbox.groups.clone(),
-            consensus: shared.outbox.consensus.clone(),
-            signals: Sampler::names(&shared.outbox.signals),
-            processes: Some(shared.outbox.processes.clone()),
-            software: software.as_ref().map(|list| list.services.clone()),
-            listing: software.as_ref().map(|list| Box::new(list.listing.clone())),
-            lists_software,
-            linked: self
-                .wanted_filter
-                .take()
-                .and_then(|index| sent?.filters.get(index).cloned().map(Box::new)),
-            sequence: self.sequence.take(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            machine: Some(machine()),
-            receipt: self.receipt,
-            seen: self.seen,
-            samples: self.samples.iter().map(aged).collect(),
-            audit: shared.outbox.audit.clone(),
-        };
-        Some((report, software))
+        is_due && !is_ignored
+    }
+
+    /// The next report, and whether it has a filter. One list and one filter fit into it.
+    fn report(&mut self) -> Option<(NodeReport, bool)> {
+        let shared = &mut *self.link.lock();
+        shared.is_report_due = false;
+        self.sent.retain(|name, _| shared.units.contains_key(name));
+        let samples_max = KEPT_MAX.min(SAMPLES_MAX / shared.units.len());
+        for (name, unit) in &mut shared.units {
+            let sent = self.sent.entry(name.clone()).or_default();
+            let numbered =
+                |(taken, signals)| (taken, Sample { sequence: self.sequence.take(), age_ms: 0, signals });
+            sent.samples.extend(unit.samples.drain(..).map(numbered));
+            sent.samples.drain(..sent.samples.len().saturating_sub(samples_max));
+            sent.offered = None;
+        }
+        let sequence = self.sequence.take();
+        let lacking =
+            self.sent.values_mut().zip(shared.units.values()).filter(|(sent, unit)| sent.lacks(unit));
+        if let Some((sent, unit)) = lacking.min_by_key(|(sent, _)| sent.turn) {
+            (sent.offered, sent.turn) = (unit.software.clone(), sequence);
+        }
+        let (mut all, mut has_filter) = (BTreeMap::new(), false);
+        for (sent, (name, unit)) in self.sent.values_mut().zip(&shared.units) {
+            let filter = sent.wanted_filter.take_if(|_| !has_filter);
+            has_filter |= filter.is_some();
+            all.insert(name.clone(), sent.report(&unit.outbox, filter));
+        }
+        let own = all.remove("")??;
+        let instances = shared.machine().scope.is_some().then_some(all);
+        Some((
+            NodeReport {
+                sequence,
+                machine: Some(machine()),
+                receipt: self.receipt,
+                seen: self.seen,
+                instances,
+                ..own
+            },
+            has_filter,
+        ))
     }
 
     /// A failure doesn't hold up the report.
@@ -196,39 +261,5 @@ impl Reporter<'_> {
             }
             self.link.problem("counters", written.err().map(|failure| failure.in_one_line()));
         }
-    }
-}
-
-pub(super) fn sample(link: &Link) {
-    let mut settings = Vec::new();
-    let mut sampler = Sampler::new(&settings);
-    let (mut next, mut restarts) = (Instant::now(), (0, false));
-    loop {
-        let shared = link.wait(SAMPLE_EVERY, |shared| shared.outbox.patches.is_some());
-        let (wanted, pids) = (shared.outbox.signals.clone(), shared.outbox.pids.clone());
-        // An ordered restart is no event of the service. Its counters and its processes begin anew.
-        let has_restarted = std::mem::replace(&mut restarts, shared.outbox.restarts) != restarts;
-        drop(shared);
-        if wanted != settings || has_restarted {
-            (sampler, settings) = (Sampler::new(&wanted), wanted);
-        }
-        let taken = Instant::now();
-        let problems = match &mut sampler {
-            Ok(_) if restarts.1 => Vec::new(),
-            Ok(sampler) => {
-                let (signals, problems) = sampler.sample(&pids);
-                let mut shared = link.lock();
-                let is_evidence = shared.outbox.restarts == restarts;
-                let queue = &mut shared.samples;
-                queue.extend(is_evidence.then_some((taken, signals)));
-                queue.drain(..queue.len().saturating_sub(SAMPLES_MAX));
-                link.changed.notify_all();
-                problems
-            }
-            Err(why) => vec![why.to_string()],
-        };
-        link.problem("signals", (!problems.is_empty()).then(|| problems.join("; ")));
-        next = (next + SAMPLE_EVERY).max(taken + SAMPLE_EVERY / 2);
-        sleep(next.saturating_duration_since(Instant::now()));
     }
 }

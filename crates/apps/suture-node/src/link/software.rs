@@ -11,7 +11,7 @@ use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::listing::{Instance, Listing};
 use suture_fleet_api::software::{Gap, Linked, Service};
 
-use super::Link;
+use super::{Link, Unit};
 use crate::listeners::Listeners;
 use crate::namespaces::is_sandboxed;
 use crate::observe;
@@ -54,32 +54,35 @@ fn outline(groups: &[ProcessGroup]) -> Vec<ProcessGroup> {
 }
 
 /// Before the agent's first look at its processes, a list would say that they don't run.
-fn awaits_inventory(groups: &[ProcessGroup], rules: &[PatchRule]) -> bool {
+fn awaits_inventory(groups: &[ProcessGroup], rules: &[PatchRule], scope: Option<&BTreeSet<i32>>) -> bool {
     let named: Vec<_> = rules.iter().filter(|rule| rule.names_processes()).cloned().collect();
-    groups.is_empty() && !observe::covered(&named).is_ok_and(|pids| pids.is_empty())
+    groups.is_empty() && !observe::covered(&named, scope).is_ok_and(|pids| pids.is_empty())
 }
 
 pub(super) fn keep(link: &Link, bundles: &Path) {
     let (mut listeners, mut listed, mut due) = (Listeners::default(), None, Instant::now());
-    let mut seen = Vec::new();
+    let (mut seen, mut instances, mut revision) = (Vec::new(), BTreeMap::new(), None);
     loop {
         let shared = link.wait(LOOK_EVERY, |shared| {
-            shared.outbox.lists_software && outline(&shared.outbox.processes) != seen
+            shared.machine().lists_software && outline(&shared.machine().processes) != seen
         });
-        if !shared.outbox.lists_software {
-            continue;
-        }
-        let (groups, rules) = (shared.outbox.processes.clone(), shared.rules.clone());
+        let Unit { outbox, rules, .. } = &shared.units[""];
+        let (is_wanted, groups, rules, scope) =
+            (outbox.lists_software, outbox.processes.clone(), rules.clone(), outbox.scope.clone());
+        let has_news = revision.replace(shared.revision) != Some(shared.revision);
         drop(shared);
+        if has_news && !list_instances(link, bundles, &mut instances) {
+            revision = None;
+        }
         seen = outline(&groups);
-        if awaits_inventory(&groups, &rules) {
+        if !is_wanted || awaits_inventory(&groups, &rules, scope.as_ref()) {
             continue;
         }
         if Instant::now() >= due {
             listeners.forget();
             listed = None;
         }
-        let (daemons, leaders) = other_daemons(&mut listeners, &rules);
+        let (daemons, leaders) = other_daemons(&mut listeners, &rules, &|pid| link.is_of_instance(pid));
         let files = INPUTS.map(|path| {
             std::fs::metadata(path).map(|file| (file.ino(), file.ctime(), file.ctime_nsec())).ok()
         });
@@ -87,21 +90,62 @@ pub(super) fn keep(link: &Link, bundles: &Path) {
         if listed != inputs {
             let found = list(&groups, &daemons, bundles);
             (listed, due) = (inputs, Instant::now() + if found.is_ok() { EVERY } else { RETRY_AFTER });
-            publish(link, found, listeners.is_incomplete);
+            publish(link, "", found, listeners.is_incomplete);
             std::thread::sleep(GAP);
         }
     }
 }
 
+impl Link {
+    /// Whether the server hears of a process as part of an instance.
+    fn is_of_instance(&self, pid: i32) -> bool {
+        let shared = self.lock();
+        let mut groups = shared.units.values().skip(1).flat_map(|unit| &unit.outbox.processes);
+        let parent = suture_os::process::forked_from(pid).unwrap_or(pid);
+        !shared.problems.has("instances")
+            && groups.any(|group| group.pids.contains(&pid) || group.pids.contains(&parent))
+    }
+}
+
+/// Lists each instance whose processes are not as in `listed`. Returns whether all lists are complete.
+fn list_instances(link: &Link, bundles: &Path, listed: &mut BTreeMap<u64, Vec<ProcessGroup>>) -> bool {
+    let shared = link.lock();
+    let wanted = shared
+        .units
+        .iter()
+        .skip(1)
+        .filter(|(_, unit)| unit.outbox.lists_software && unit.outbox.patches.is_some());
+    let wanted: Vec<_> =
+        wanted.map(|(name, unit)| (name.clone(), unit.outbox.id, unit.outbox.processes.clone())).collect();
+    drop(shared);
+    let mut earlier = std::mem::take(listed);
+    for (name, id, groups) in &wanted {
+        let found = (earlier.remove(id) != Some(outline(groups))).then(|| list(groups, &[], bundles));
+        listed.extend(found.as_ref().is_none_or(Result::is_ok).then(|| (*id, outline(groups))));
+        if let Some(found) = found {
+            publish(link, name, found, false);
+        }
+    }
+    listed.len() == wanted.len()
+}
+
 /// Also returns the first process of each daemon, with its [`observe::exec_stamp`].
-fn other_daemons(listeners: &mut Listeners, rules: &[PatchRule]) -> (Vec<Daemon>, BTreeMap<i32, Vec<u8>>) {
+fn other_daemons(
+    listeners: &mut Listeners,
+    rules: &[PatchRule],
+    is_listed: &dyn Fn(i32) -> bool,
+) -> (Vec<Daemon>, BTreeMap<i32, Vec<u8>>) {
     let suture = observe::program(std::process::id().cast_signed());
     let (mut daemons, mut leaders) = (Vec::new(), BTreeMap::new());
     for (pid, sockets) in listeners.look() {
         let process = observe::process(pid, Vec::new(), Vec::new());
         let is_named =
             rules.iter().filter(|rule| rule.may_be_for(&process)).map(PatchRule::names_processes).max();
-        if is_named != Some(true) && Some(&process.program) != suture.as_ref() && !is_sandboxed(pid) {
+        if is_named != Some(true)
+            && Some(&process.program) != suture.as_ref()
+            && !is_sandboxed(pid)
+            && !is_listed(pid)
+        {
             daemons.push(Daemon { pid, has_rule: is_named.is_some() });
             leaders.entry((process.program, sockets)).or_insert(pid);
         }
@@ -110,17 +154,18 @@ fn other_daemons(listeners: &mut Listeners, rules: &[PatchRule]) -> (Vec<Daemon>
 }
 
 /// After a failure, the server gets the last list again, with a gap.
-fn publish(link: &Link, found: Result<Software, String>, misses_daemons: bool) {
+fn publish(link: &Link, name: &str, found: Result<Software, String>, misses_daemons: bool) {
     let problem = found.as_ref().err().map(|why| format!("the software can't be listed: {why}"));
     link.problem("software", problem.clone());
     let failure = problem.map(|reason| Gap::new("the agent", reason, "see its log"));
     let hidden = misses_daemons
         .then(|| Gap::new("the agent", "it can't see the sockets of all processes", "run it as root"));
     link.change(|shared| {
-        let mut software = found.unwrap_or_else(|_| shared.software.as_deref().cloned().unwrap_or_default());
+        let Some(unit) = shared.units.get_mut(name) else { return };
+        let mut software = found.unwrap_or_else(|_| unit.software.as_deref().cloned().unwrap_or_default());
         software.listing.gaps = failure.into_iter().chain(hidden).collect();
-        if shared.software.as_deref() != Some(&software) {
-            (shared.software, shared.is_report_due) = (Some(Arc::new(software)), true);
+        if unit.software.as_deref() != Some(&software) {
+            (unit.software, shared.is_report_due) = (Some(Arc::new(software)), true);
         }
     });
 }

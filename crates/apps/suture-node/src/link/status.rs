@@ -32,8 +32,8 @@ impl Link {
             connected: shared.last_report.is_some() && !shared.is_failing(),
             certificate_until: shared.certificate_until.map(|until| until.to_string()),
             last_report_seconds: shared.last_report.map(|sent| sent.elapsed().as_secs()),
-            patches: shared.outbox.patches.clone().unwrap_or_default(),
-            groups: shared.outbox.groups.clone(),
+            patches: shared.machine().patches.clone().unwrap_or_default(),
+            groups: shared.units.values().flat_map(|unit| unit.outbox.groups.clone()).collect(),
         }
     }
 }

@@ -11,10 +11,12 @@ pub(super) fn keep(link: &Link) {
     loop {
         // They are read again now and then, because a key may not have been valid by a wrong clock.
         let shared = link.wait(Duration::from_hours(1), |shared| {
-            shared.outbox.patches.is_some() && shared.amendments != followed
+            shared.machine().patches.is_some() && shared.amendments != followed
         });
-        let (count, named) =
-            (shared.amendments.filter(|_| shared.outbox.patches.is_some()), shared.outbox.trust.clone());
+        let (count, named) = (
+            shared.amendments.filter(|_| shared.machine().patches.is_some()),
+            shared.machine().trust.clone(),
+        );
         drop(shared);
         let follow = |directory: std::path::PathBuf| {
             let acts = link.client().amendments().map_err(|error| error.message)?;

@@ -32,8 +32,9 @@ impl Leader<'_> {
 
     pub(crate) fn file(&mut self, peer: &Peer, digest: &str) -> Result<Arc<[u8]>, ApiError> {
         self.fleet.admit(peer)?;
-        let assignments = self.fleet.desired(&peer.node).assignments;
-        if !assignments.iter().any(|assigned| assigned.bundle == digest || assigned.statements == digest) {
+        let desired = self.fleet.desired(&peer.node);
+        let mut assignments = desired.instances.values().chain([&desired]).flat_map(|own| &own.assignments);
+        if !assignments.any(|assigned| assigned.bundle == digest || assigned.statements == digest) {
             return Err(
                 NotFound.because("no rollout of the node has this file; ask for the desired state again")
             );

@@ -1,6 +1,5 @@
 //! One step of an update, with the parts of its build and its rehearsal that ecosystems share.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,7 +7,7 @@ use suture_builder::ModuleChange;
 use suture_fleet_api::software::Component;
 use suture_host::pipeline::{Package, PackageFix, Project, ProjectFix, Subject};
 use suture_host::processes::Selection;
-use suture_host::software::{self, Running};
+use suture_host::software::Running;
 use suture_host::{Failure, files};
 use suture_proposal::rehearsal;
 use suture_proposal::update::{Step, Target};
@@ -67,19 +66,9 @@ impl<'a> Job<'a> {
         self.supply.place(&format!("{}.source", self.target.name())).canonicalize().ok()
     }
 
-    /// A file with the build of a program that is in no package.
-    fn program_file(&self) -> Option<PathBuf> {
-        let offered =
-            self.supply.sources.iter().flat_map(fs::read_dir).flatten().flatten().map(|entry| entry.path());
-        [PathBuf::from(&self.target.path)]
-            .into_iter()
-            .chain(offered)
-            .find(|file| software::build_id(file).as_ref() == Some(&self.target.build))
-    }
-
-    /// The same, or else the program of a local process.
+    /// A file with its build, or else the program of a local process.
     pub(crate) fn program(&self) -> Option<PathBuf> {
-        self.program_file().or_else(|| Some(format!("/proc/{}/exe", self.pid(false)?).into()))
+        self.supply.program(self.target).or_else(|| Some(format!("/proc/{}/exe", self.pid(false)?).into()))
     }
 
     /// The build of a program with new versions of the components that it links.
@@ -96,19 +85,20 @@ impl<'a> Job<'a> {
 
     /// The build of a program with a fix.
     pub(crate) fn project_with(&self, fix: ProjectFix) -> Result<Project, Failure> {
-        let running =
-            self.pid(true).map(|pid| pid.to_string().into()).or_else(|| self.program_file()).ok_or_else(
-                || {
-                    Failure::usage(format!("this machine doesn't have that build of {}", self.target.path))
-                        .help(format!("copy it to {}", self.supply.place(self.target.name()).display()))
-                },
-            )?;
+        let running = self
+            .pid(true)
+            .map(|pid| pid.to_string().into())
+            .or_else(|| self.supply.program(self.target))
+            .ok_or_else(|| {
+                Failure::usage(format!("this machine doesn't have that build of {}", self.target.path))
+                    .help(format!("copy it to {}", self.supply.place(self.target.name()).display()))
+            })?;
         Ok(Project { source: self.source_tree(), run: None, artifact: None, running: Some(running), fix })
     }
 
     /// The rehearsal that starts a copy of the program without arguments.
     pub(super) fn program_rehearsal(&self, work: &Path) -> Result<Option<Rehearsal>, Failure> {
-        let Some(program) = self.program_file() else { return Ok(None) };
+        let Some(program) = self.supply.program(self.target) else { return Ok(None) };
         write(&work.join("program"), 0o755, files::read(&program, "the program")?)?;
         Ok(Some(Rehearsal { settings: rehearsal::of_program(), warning: None }))
     }

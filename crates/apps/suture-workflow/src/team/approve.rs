@@ -255,12 +255,8 @@ impl Review<'_> {
         let update = Update { targets, ..record.update.clone() };
         let claimed: Vec<_> = self.patch.vulnerabilities.iter().map(String::as_str).collect();
         Scanner::default().confirm(&update, &claimed, supply, voice).map_err(|why| differs(&why))?;
-        let in_group = Nodes::of(
-            &record.update,
-            &self.member.server.ask(OperatorClient::software)?,
-            &self.fleet.sources,
-        )
-        .in_group();
+        let software = self.member.server.ask(OperatorClient::software)?;
+        let in_group = Nodes::of(&record.update, &software, &self.fleet.sources).in_group();
         let is_local = self.opened.dossier.answers.case.consensus_class == "local";
         if in_group && is_local {
             return Err(differs(
@@ -274,6 +270,7 @@ impl Review<'_> {
             new_releases: true,
             ..supply.clone()
         };
+        super::images::fetch_programs(&update, &software, supply, voice)?;
         let maker = Maker {
             supply,
             marks: marks::of(&record.update, !is_local),

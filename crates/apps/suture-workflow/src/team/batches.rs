@@ -218,6 +218,7 @@ impl Round<'_> {
             voice.step(&format!("an earlier build has refused {}; --again repeats it", update.name()));
             Made { fates: fates.clone(), ..Made::default() }
         } else {
+            super::images::fetch_programs(update, &self.needs.software, supply, voice)?;
             let marks = marks::of(update, self.in_group);
             let made = Maker { supply, marks, local: &[], is_reviewed: true, voice }.make(update)?;
             refusals.remember(&made);

@@ -18,6 +18,7 @@ use suture_rollout::Node;
 use suture_trust::TrustRoot;
 use toml::{Table, Value};
 
+use super::chart;
 use super::login::{self, Login, OwnKey};
 use super::member::{Member, now};
 use super::people::Newcomer;
@@ -52,6 +53,8 @@ pub struct Founding<'a> {
     pub notify: &'a [(String, String)],
     /// Whether the builder is started on this machine.
     pub starts_builder: bool,
+    /// The file for the values of the Helm chart. With one, nothing is started here.
+    pub kubernetes: Option<&'a Path>,
 }
 
 /// A fleet that runs.
@@ -63,7 +66,7 @@ pub struct Founded {
     pub people: Vec<String>,
     /// The key that verifies its log.
     pub vkey: String,
-    /// The command for each node.
+    /// The command for each node, or the one that installs the chart.
     pub node_line: String,
     /// The command for each other person.
     pub person_line: String,
@@ -73,18 +76,7 @@ impl Founding<'_> {
     /// All is checked and written to a temporary directory before the machine changes.
     pub fn run(&self, voice: &dyn Voice) -> Result<Founded, Failure> {
         let (home, stage) = (login::home()?, scratch()?);
-        let places =
-            [home.join("trust"), Path::new(TOP).join(SERVER), Path::new(TOP).join(BUILDER_DIRECTORY)];
-        if let Some(place) = places.iter().find(|place| place.symlink_metadata().is_ok()) {
-            return Err(Failure::usage(format!("`{}` has a fleet already", place.display()))
-                .help("`suture fleet invite NAME --line` lets another node join; for a new fleet, move that directory away"));
-        }
-        let free = TcpListener::bind(self.listen).map(drop);
-        free.map_err(|error| {
-            Failure::usage(format!("the server can't listen on {}", self.listen))
-                .why(&error)
-                .help("give another address with --listen")
-        })?;
+        self.require_room(&home)?;
         let own = login::own_keys(self.key)?
             .into_iter()
             .next()
@@ -114,6 +106,29 @@ impl Founding<'_> {
             secret: None,
             bare_groups: None,
         };
+        let founded = |login: &Login, node_line| {
+            Ok(Founded {
+                url: created.url.clone(),
+                people: people.iter().map(|(name, _)| (*name).to_owned()).collect(),
+                vkey: created.vkey.clone(),
+                node_line,
+                person_line: login.join_line(None)?,
+            })
+        };
+        if let Some(values) = self.kubernetes {
+            let [server, directory] = [SERVER, BUILDER_DIRECTORY].map(|name| stage.path().join(name));
+            let inside = Invitation {
+                server: format!("https://{}:{}", chart::SERVICE, chart::PORT),
+                ..invitation.clone()
+            };
+            Login::write(&directory, &inside, &builder)?;
+            chart::write_values(values, &created.fleet, [&server, &directory], self.starts_builder)?;
+            let install = format!(
+                "helm install suture deploy/chart --namespace suture --create-namespace --values {} --set 'namespaces={{NAME}}'",
+                values.display()
+            );
+            return founded(&Login::write(&home, &invitation, &own)?, install);
+        }
         Login::write(&stage.path().join(BUILDER_DIRECTORY), &invitation, &builder)?;
         voice.step("starting the server");
         let words: &[_] =
@@ -136,12 +151,24 @@ impl Founding<'_> {
             act::Command::InvitePool { pool, token: digest(secret.as_bytes()), expires, count: NODES },
             "",
         )?;
-        Ok(Founded {
-            url: created.url,
-            people: people.iter().map(|(name, _)| (*name).to_owned()).collect(),
-            vkey: created.vkey,
-            node_line: member.login.join_line(Some((secret, [].into())))?,
-            person_line: member.login.join_line(None)?,
+        founded(&member.login, member.login.join_line(Some((secret, [].into())))?)
+    }
+
+    fn require_room(&self, home: &Path) -> Result<(), Failure> {
+        let own = self.kubernetes.map_or_else(
+            || [SERVER, BUILDER_DIRECTORY].map(|name| Path::new(TOP).join(name)).into(),
+            |file| vec![file.to_owned()],
+        );
+        let places = [vec![home.join("trust")], own].concat();
+        if let Some(place) = places.iter().find(|place| place.symlink_metadata().is_ok()) {
+            return Err(Failure::usage(format!("`{}` has a fleet already", place.display()))
+                .help("`suture fleet invite NAME --line` lets another node join; for a new fleet, move that directory away"));
+        }
+        let free = if self.kubernetes.is_some() { Ok(()) } else { TcpListener::bind(self.listen).map(drop) };
+        free.map_err(|error| {
+            Failure::usage(format!("the server can't listen on {}", self.listen))
+                .why(&error)
+                .help("give another address with --listen")
         })
     }
 
@@ -165,10 +192,13 @@ impl Founding<'_> {
     fn server(&self, stage: &Path, root: &str) -> Result<suture_server::Created, Failure> {
         let (directory, trust) = (stage.join(SERVER), stage.join("trust"));
         let mut names = self.names.to_vec();
-        if names.is_empty() && self.listen.ip().is_unspecified() {
+        if self.kubernetes.is_some() {
+            // Without another name, people come through `kubectl port-forward`.
+            names.extend(["localhost", chart::SERVICE].map(str::to_owned));
+        } else if names.is_empty() && self.listen.ip().is_unspecified() {
             names.extend(nix::unistd::gethostname().map(|name| name.to_string_lossy().into_owned()));
         }
-        if let Some(name) = names.first() {
+        if let Some(name) = names.first().filter(|_| self.kubernetes.is_none()) {
             std::net::ToSocketAddrs::to_socket_addrs(&(name.as_str(), 0)).map_err(|error| {
                 Failure::usage(format!("the name `{name}` does not resolve to an address"))
                     .why(&error)

@@ -238,7 +238,7 @@ fn group_tables(
         if let Some(why) = &group.problem {
             voice.note(&format!("{name} can't be asked about its group, and rollouts wait until its [[group]] in {DEFAULT_SETTINGS} is right: {why}"));
         }
-        if group.identify(invitation).is_err() {
+        if group.identify(&|preset, identity| invitation.group_name(preset, identity)).is_err() {
             voice.note(&format!("the group of {name} can't be identified; give it the same `name` on all its nodes in {DEFAULT_SETTINGS}"));
         }
         group.table
@@ -265,6 +265,8 @@ fn recognise(
             .with_code("gone")
             .help("start the daemons first, or name them with --daemon"));
     }
+    let apart: Vec<_> =
+        found.extract_if(.., |_, pids| daemons::is_apart(pids)).map(|(name, _)| name).collect();
     let running = software::services(&found.values().flatten().copied().collect::<Vec<_>>());
     let examine = |(name, pids): (String, Vec<i32>)| {
         let daemon = daemons::describe(&name, &pids).linking(running.iter().map(|running| &running.service));
@@ -280,7 +282,7 @@ fn recognise(
         let is_zookeeper =
             |group: &&Group| group.problem.is_none() && group.table["preset"].as_str() == Some("zookeeper");
         if groups.iter().filter(is_zookeeper).count() < daemon.processes.len() {
-            signals.extend(daemons::signals(&daemon));
+            signals.extend(daemons::signals(&daemon, true));
         }
         if !daemons::fit(&signals) {
             signals.truncate(known);
@@ -314,5 +316,16 @@ fn recognise(
             consensus,
         });
     }
+    for name in apart {
+        voice.note(&format!("{name} runs in containers, so each is an instance, whose check and [[group]] the agent finds itself"));
+        text += &instance_tables(&name);
+        all.push(Recognised { name, check: None, signals: Vec::new(), groups: Vec::new(), consensus: None });
+    }
     Ok((all, text))
+}
+
+fn instance_tables(name: &str) -> String {
+    let patch = rule("*", &[Daemon { name: name.to_owned(), ..Daemon::default() }]);
+    written("patch", &[patch])
+        + &written("instance", &[Table::from_iter([("names".to_owned(), vec![name].into())])])
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use suture_builder::Contents;
 use suture_bundle::update::Packaging;
+use suture_fleet_api::instance::is_instance;
 use suture_fleet_api::proposal::{Proposal, Readiness};
 use suture_fleet_api::scan::ScanVerdict;
 use suture_fleet_api::software::{LoadedFile, Service, SoftwareView};
@@ -69,8 +70,13 @@ impl Member<'_> {
     ) -> Result<Vec<LoadedFile>, Failure> {
         let (fleet, mut restarts, mut files) =
             (self.server.ask(OperatorClient::fleet)?, Vec::<Proposed>::new(), Vec::new());
-        let covered =
-            needs.software.services.iter().filter(|view| !view.nodes.is_empty()).map(|view| &view.service);
+        // Only the owner of a container replaces its image.
+        let covered = needs
+            .software
+            .services
+            .iter()
+            .filter(|view| !view.nodes.iter().all(|node| is_instance(node)))
+            .map(|view| &view.service);
         for service in
             covered.filter(|service| needs.named.is_empty() || needs.named.contains(&daemon(service)))
         {

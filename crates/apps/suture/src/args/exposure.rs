@@ -17,6 +17,9 @@ pub(crate) struct ExposureArgs {
     #[arg(value_name = "VULNERABILITY")]
     pub(crate) name: Option<String>,
 
+    /// Print an OpenVEX document for the cluster's scanner, with the images whose pods are all protected
+    #[arg(long)]
+    pub(crate) openvex: bool,
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 }

@@ -144,6 +144,9 @@ pub(crate) struct InitArgs {
     /// To keep its key from reviewers, move /var/lib/suture-builder to another machine, and enable the unit suture-builder there.
     #[arg(long)]
     pub(crate) no_builder: bool,
+    /// Start nothing here, and write the values for the Helm chart to this file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["listen", "label"])]
+    pub(crate) kubernetes: Option<PathBuf>,
 }
 
 /// Make this machine a node of a fleet, or log in to one

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use suture_advisory::openvex::{Mitigation, openvex_of_images};
 use suture_fleet_api::exposure::{
     Counts, ExposureView, ProcessView, Protection, ScanSummary, VulnerabilityView,
 };
@@ -21,6 +22,16 @@ const LINES_MAX: usize = 10;
 pub(super) fn run(args: &ExposureArgs, console: &Console) -> Result<Exit, Failure> {
     let server = Connection::new(&args.connection, console)?;
     let view = server.ask(|client, login| client.exposure(login, args.name.as_deref()))?;
+    if args.openvex {
+        let mitigated = view.vulnerabilities.iter().map(|known| Mitigation {
+            id: &known.id,
+            title: &known.title,
+            aliases: &known.aliases,
+            images: &known.protected_images,
+        });
+        let vex = serde_json::json!(openvex_of_images(server.fleet(), Timestamp::now(), mitigated));
+        return console.answer(&vex, |_| format!("{vex:#}\n")).map(|()| Exit::Done);
+    }
     console.answer(&document(&view), |look| text(&view, look))?;
     let any = |count: fn(&Counts) -> u64| view.vulnerabilities.iter().any(|own| count(&own.counts) > 0);
     Ok(if any(|counts| counts.exposed) {

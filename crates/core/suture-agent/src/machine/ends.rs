@@ -59,6 +59,11 @@ impl Agent {
             return self.known_child_ended(&known, parent, end, now, effects);
         }
         let is_crash = matches!(end, End::Crashed(_));
+        if known.life.is_service(now) {
+            // A crash is counted below.
+            self.last_suspects =
+                self.suspects(&known).into_iter().filter(|_| !is_crash).map(|(digest, _)| digest).collect();
+        }
         if *end == End::Well || !is_crash && !known.life.is_service(now) {
             return;
         }

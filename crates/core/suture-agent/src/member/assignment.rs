@@ -194,6 +194,13 @@ impl Assignments {
         self.list.iter().flat_map(|assigned| &assigned.builds).cloned().collect()
     }
 
+    /// Whether the server waits for a patch to go.
+    pub fn is_returning(&self) -> bool {
+        self.list.iter().any(|assigned| {
+            assigned.is_listed && matches!(assigned.desired, Some(Desired::Off | Desired::Removed))
+        })
+    }
+
     /// The files to get from the server.
     pub fn files(&self) -> Vec<Files> {
         self.list

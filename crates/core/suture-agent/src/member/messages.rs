@@ -28,6 +28,8 @@ pub enum Event {
     Stored(Result<(), String>),
     /// All processes have just been looked at.
     Surveyed,
+    /// Why the service should get no new patch now, such as that its pod is not ready.
+    Absent(Option<String>),
     /// The processes of the node, whatever their builds.
     Inventory(Vec<Inspected>),
     /// An operation has stopped processes. This comes before its [`Input::Operated`].

@@ -6,7 +6,7 @@ use suture_fleet_api::node::PatchReport;
 use suture_rollout::{Desired, Observed};
 
 use super::Member;
-use super::assignment::{AssignmentState, HandOverState, Phase};
+use super::assignment::{AssignmentState, HandOverState, Phase, Rescue};
 use crate::catalog::{Bundle, PatchState, Verdict};
 use crate::machine::{Agent, Direction, TrackedProcess};
 use crate::probation::Trial;
@@ -219,12 +219,13 @@ impl<'a> View<'a> {
         };
         let mut networks = BTreeMap::<_, BTreeSet<_>>::new();
         for (_, TrackedProcess { process, .. }) in self.concerned().filter(may_vote) {
-            networks.entry(&process.name).or_default().extend(process.origin.network);
+            // One whose namespace is unknown may have its own.
+            networks.entry(&process.name).or_default().insert(process.origin.network.ok_or(process.pid));
         }
         let (name, all) = networks.into_iter().find(|(_, all)| tables > 0 && all.len() > tables)?;
         Some(format!(
-            "{name} runs in {} network namespaces, and the node's settings have only {tables} [[group]]; add one for each \
-             member, or set `consensus = false` in its [[patch]]",
+            "{name} runs in {} network namespaces, and the node's settings have only {tables} [[group]]; name it in an \
+             [[instance]], or set `consensus = false` in its [[patch]]",
             all.len()
         ))
     }
@@ -256,6 +257,7 @@ impl<'a> View<'a> {
         let base = self.unprotected().find_map(|(_, known)| bundle.missing_base(&known.process));
         base.map(|base| format!("its base patch {base} is not applied"))
             .or_else(|| self.uncounted_members())
+            .or_else(|| self.member.absence.clone().filter(|_| self.assigned.rescue != Rescue::Ordered))
             .or_else(|| self.member.unstored.clone())
     }
 

@@ -100,6 +100,9 @@ pub(super) fn server(
     options: &ServerOptions,
 ) -> Result<Option<ServerSettings>, (usize, String)> {
     if file.server.is_none() && *options == ServerOptions::default() {
+        if file.kubernetes.is_some() || !file.instance.is_empty() {
+            return Err((0, "only an agent with a server has [kubernetes] or [[instance]]".to_owned()));
+        }
         if let Some(table) = file.group.first() {
             return Err((table.span().start, "only an agent with a server looks after groups".to_owned()));
         }

@@ -15,7 +15,9 @@ impl Record {
             Self::Scanned { .. } => "operator.scan",
             Self::Led { .. } => "server.lead",
             Self::EntriesLost(..) => "server.entries-lost",
-            Self::Joined { .. } => "node.join",
+            Self::Joined { .. } | Self::Admitted { .. } => "node.join",
+            Self::Placed(_) => "node.place",
+            Self::Ended(_) => "node.end",
             Self::Kept(_) => "node.keep",
             Self::Runs { .. } => "node.runs",
             Self::PoolClosed { .. } => "node.pool-closed",
@@ -47,7 +49,9 @@ impl Record {
                 format!("{by} scanned {builds} build{}", if *builds == 1 { "" } else { "s" })
             }
             Self::Runs { node, subject } => format!("{node} runs {subject}"),
-            Self::Joined { node, .. } => format!("{node} joined"),
+            Self::Joined { node, .. } | Self::Admitted { node, .. } => format!("{node} joined"),
+            Self::Placed(placed) => format!("{} runs on {}", placed.node.name, placed.place.host),
+            Self::Ended(node) => format!("{node} has ended"),
             Self::Kept(node) => format!("{} keeps the region, labels and groups that it had", node.name),
             Self::PoolClosed { pool, .. } => format!(
                 "a machine can't join the pool {pool}, and gets no patches: its token has expired or is \
@@ -84,6 +88,7 @@ impl RolloutRecord {
                 Event::LeaderChanged(_) => "lead",
                 Event::Joined(_)
                 | Event::Retired(_)
+                | Event::Forgotten(_)
                 | Event::Seated(..)
                 | Event::Replaced(_)
                 | Event::Recognized(_) => "member",

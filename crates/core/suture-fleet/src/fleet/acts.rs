@@ -151,7 +151,11 @@ impl Fleet {
     }
 
     fn change_node(&mut self, acted: Record, name: &str) -> Result<(), ApiError> {
-        self.nodes.named(name)?;
+        require(self.nodes.named(name)?.place.is_none(), || {
+            Conflict.because(format!(
+                "{name} is an instance, which ends with its service; `suture rollout skip` leaves it out"
+            ))
+        })?;
         self.record(acted);
         self.introduce(name);
         Ok(())

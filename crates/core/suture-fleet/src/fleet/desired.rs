@@ -1,5 +1,6 @@
 //! Derives what the server wants of each node, and notes whose desired state a record may change.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use suture_fleet_api::act::{Command, digest};
@@ -18,6 +19,19 @@ impl Fleet {
     /// All that the server wants of a node.
     #[expect(clippy::missing_panics_doc, reason = "every desired state can be written as JSON")]
     pub fn desired(&self, node: &str) -> DesiredState {
+        let mut desired = self.desired_of(node);
+        for name in self.nodes.hosted.get(node).into_iter().flatten() {
+            let own = DesiredState { amendments: None, ..self.desired_of(name) };
+            desired.report_every_ms = desired.report_every_ms.min(own.report_every_ms);
+            desired.instances.insert(self.local_name(name).to_owned(), own);
+        }
+        // The term is part of it, so that each node answers a new leader at once.
+        let content = serde_json::to_vec(&(self.terms.current, &desired)).expect("all keys are strings");
+        desired.version = format!("{:.16}", digest(&content));
+        desired
+    }
+
+    fn desired_of(&self, node: &str) -> DesiredState {
         let mut assignments = Vec::<Assignment>::new();
         let mut every = HEARTBEAT;
         for rollout in &self.rollouts {
@@ -48,12 +62,7 @@ impl Fleet {
         }
         let (report_every_ms, audit) = (every.as_millis() as u32, self.due_audit(node).cloned());
         let amendments = Some(self.amendments.len() as u64).filter(|count| *count > 0);
-        let mut desired =
-            DesiredState { version: String::new(), report_every_ms, assignments, audit, amendments };
-        // The term is part of it, so that each node answers a new leader at once.
-        let content = serde_json::to_vec(&(self.terms.current, &desired)).expect("it has no maps");
-        desired.version = format!("{:.16}", digest(&content));
-        desired
+        DesiredState { report_every_ms, assignments, audit, amendments, ..DesiredState::default() }
     }
 
     pub(super) fn due_audit(&self, node: &str) -> Option<&String> {
@@ -67,13 +76,15 @@ impl Fleet {
         if std::mem::take(&mut self.all_changed) {
             self.nodes.by_name.keys().cloned().collect()
         } else {
-            changed.into_iter().collect()
+            let host = |name: String| self.place_of(&name).map_or(name, |place| place.host.clone());
+            Vec::from_iter(changed.into_iter().map(host).collect::<BTreeSet<_>>())
         }
     }
 
     pub(super) fn note_changes(&mut self, record: &Record) {
         let node = match record {
             Record::Joined { node, .. }
+            | Record::Admitted { node, .. }
             | Record::Audited { node, .. }
             | Record::Restored(node)
             | Record::Cloned { node, .. } => Some(node),
@@ -101,6 +112,8 @@ impl Fleet {
             | Record::Refused { .. }
             | Record::Draining { .. }
             | Record::Kept(_)
+            | Record::Placed(_)
+            | Record::Ended(_)
             | Record::Runs { .. }
             | Record::Scanned { .. }
             | Record::PoolClosed { .. }

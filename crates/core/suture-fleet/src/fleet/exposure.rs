@@ -50,12 +50,18 @@ impl Fleet {
         };
         let deferred = views.extract_if(.., is_deferred).count() as u64;
         self.describe_and_sort(&mut views);
+        self.drop_doubtful_images(&mut views);
         let with_gaps = |problems: Vec<String>| {
             problems.iter().map(|text| line(text)).chain(verdicts.gaps.sentences(false)).collect()
         };
         Ok(ExposureView {
             vulnerabilities: views,
-            unchecked: self.scan_problems().map(with_gaps),
+            unchecked: self
+                .scan_problems()
+                .map(with_gaps)
+                .into_iter()
+                .chain(self.cluster.gap().map(|gap| vec![gap]))
+                .reduce(|scan, cluster| [cluster, scan].concat()),
             scan: last.map(|last| ScanSummary {
                 at: last.at,
                 sources: last.scan.sources.clone(),

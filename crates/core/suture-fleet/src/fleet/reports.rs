@@ -10,7 +10,6 @@ use suture_rollout::{Event, Input, Membership, Report, Request, Signed, Term};
 
 use super::Fleet;
 use crate::limits::{require, trim};
-use crate::nodes::patch_of;
 
 const REPORTS_PER_SECOND_MAX: u32 = 50;
 
@@ -27,9 +26,12 @@ impl Fleet {
         if !exists {
             self.history.forget(name);
             self.software.remove(name);
+            self.end_instances_of(name, &|_| true);
         }
         for rollout in 0..self.rollouts.len() {
-            if self.rollouts[rollout].concerns(&node, false) {
+            if self.rollouts[rollout].state().members().contains_key(name)
+                || self.belongs_in(rollout, name, false)
+            {
                 self.tell(
                     rollout,
                     if exists { Input::Join(node.clone()) } else { Input::Retire(name.to_owned()) },
@@ -54,33 +56,50 @@ impl Fleet {
             self.note_loss(node, report.seen.term);
         }
         let wants_linked = self.take_software(node, &mut report);
+        let instances = report.instances.as_mut().map(std::mem::take);
+        let mut listed = instances.as_ref().map(|_| [].into());
         if !is_late || receipt.cloned.is_some() {
-            self.reports += 1;
-            self.history.add(node, self.clock, &std::mem::take(&mut report.samples));
-            self.take_audit(node, report.audit.take());
-            let groups = Arc::from(report.groups.as_slice());
-            for rollout in 0..self.rollouts.len() {
-                if !report.groups.is_empty() {
-                    self.enlist(rollout, node, true);
-                }
-                let patch = patch_of(&report, &self.rollouts[rollout].name);
-                self.take_patch(rollout, node, patch.unwrap_or(&PatchReport::default()), &groups);
-            }
-            self.nodes.of_peer(peer)?.last = Some((self.clock, report));
-            self.label_for_proposals(node);
+            self.take_state(node, report);
         }
-        Ok(Receipt { position: self.terms.sealed_position(), wants_linked, ..receipt })
+        if !is_late && receipt.cloned.is_none() {
+            listed = listed.and(Some(self.take_instances(node, instances.unwrap_or_default())));
+        }
+        Ok(Receipt { position: self.terms.sealed_position(), wants_linked, instances: listed, ..receipt })
+    }
+
+    /// Takes what a machine or an instance says about itself.
+    pub(super) fn take_state(&mut self, node: &str, mut report: NodeReport) {
+        self.reports += 1;
+        self.history.add(node, self.clock, &std::mem::take(&mut report.samples));
+        self.take_audit(node, report.audit.take());
+        let (groups, patches) = (Arc::<[_]>::from(report.groups.as_slice()), report.patches.clone());
+        let Some(machine) = self.nodes.by_name.get_mut(node) else { return };
+        machine.last = Some((self.clock, report));
+        let may_belong = machine.is_found() || !groups.is_empty();
+        for rollout in 0..self.rollouts.len() {
+            if may_belong {
+                self.enlist(rollout, node, !groups.is_empty());
+            }
+            let patch = patches.iter().find(|patch| patch.rollout == self.rollouts[rollout].name);
+            self.take_patch(rollout, node, patch.unwrap_or(&PatchReport::default()), &groups);
+        }
+        self.label_for_proposals(node);
     }
 
     /// Makes a node known to a rollout that has to know of it.
     fn enlist(&mut self, rollout: usize, name: &str, has_seats: bool) {
-        let (own, machine) = (&self.rollouts[rollout], &self.nodes.by_name[name]);
-        if machine.exists()
-            && !own.state().members().contains_key(name)
-            && own.concerns(&machine.node, has_seats)
+        if !self.rollouts[rollout].state().members().contains_key(name)
+            && self.belongs_in(rollout, name, has_seats)
         {
-            self.tell(rollout, Input::Join(machine.node.clone()));
+            self.tell(rollout, Input::Join(self.nodes.by_name[name].node.clone()));
         }
+    }
+
+    fn belongs_in(&self, rollout: usize, name: &str, has_seats: bool) -> bool {
+        let (own, machine) = (&self.rollouts[rollout], &self.nodes.by_name[name]);
+        // One outside the plan gets no order, and only counts for its groups.
+        let is_meant = || !machine.node.has(&own.state().plan().labels) || self.is_for(own.bundle(), machine);
+        machine.exists() && own.concerns(&machine.node, has_seats) && is_meant()
     }
 
     /// Tells a new or changed plan of its nodes, and of the groups that they have reported.

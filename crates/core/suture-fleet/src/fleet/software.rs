@@ -50,7 +50,7 @@ impl Fleet {
         let (mut alike, mut unlisted) = (BTreeMap::new(), Vec::new());
         let mut digests = BTreeMap::new();
         let mut idle = BTreeMap::<String, Vec<String>>::new();
-        for (name, _) in self.nodes.by_name.iter().filter(|(_, machine)| machine.exists()) {
+        for (name, machine) in self.nodes.by_name.iter().filter(|(_, machine)| machine.exists()) {
             self.history
                 .idle(name)
                 .for_each(|signal| idle.entry(signal.to_owned()).or_default().push(name.clone()));
@@ -62,7 +62,9 @@ impl Fleet {
                 let view = alike.entry((Arc::as_ptr(service), usage)).or_insert_with(|| ServiceView {
                     service: Service { usage: usage.clone(), ..Service::clone(service) },
                     nodes: Vec::new(),
+                    images: [].into(),
                 });
+                view.images.extend(machine.image().map(str::to_owned));
                 view.nodes.extend(list.covers(index).then(|| name.clone()));
             }
             for (key, digest) in &list.listing.linked {

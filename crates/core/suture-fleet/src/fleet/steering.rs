@@ -53,7 +53,7 @@ impl Fleet {
         Rollout::new(plan.clone(), self.facilities.zones.clone()).map_err(|refusal| refused(&refusal))?;
         let machines = self.nodes.by_name.values().filter(|machine| machine.exists());
         let nodes: Vec<_> = machines
-            .filter(|machine| machine.node.has(&plan.labels))
+            .filter(|machine| machine.node.has(&plan.labels) && self.is_for(bundle, machine))
             .map(|machine| machine.node.name.as_str())
             .collect();
         for other in self.rollouts.iter().filter(|other| other.bundle() == bundle) {
@@ -99,8 +99,9 @@ impl Fleet {
             needs(is_there, &format!("gate {gate}"), key)?;
         }
         let mut plan = Plan { class: assessment.class, ..file.plan(bundle, parent) };
-        let nodes =
-            self.nodes.by_name.values().filter(|machine| machine.exists() && machine.node.has(&plan.labels));
+        let nodes = self.nodes.by_name.values().filter(|machine| {
+            machine.exists() && machine.node.has(&plan.labels) && self.is_for(bundle, machine)
+        });
         plan.max_unavailable = file.max_unavailable(nodes.count());
         assessment.mixing.check(&plan)?;
         check_size("the plan", &plan)?;

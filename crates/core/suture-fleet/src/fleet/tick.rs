@@ -29,6 +29,9 @@ impl Fleet {
             self.census_until = Duration::ZERO;
         }
         self.summarize_refusals();
+        if is_new_second && self.knows_cluster() {
+            self.end_abandoned_nodes();
+        }
         for reminder in self.drills.reminders(self.now) {
             self.record(reminder);
         }

@@ -8,6 +8,7 @@ mod gates;
 mod machines;
 mod nodes;
 mod operators;
+mod pods;
 mod proposals;
 mod rollouts;
 mod scans;

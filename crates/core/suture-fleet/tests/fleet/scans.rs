@@ -28,17 +28,17 @@ pub(crate) fn runs(report: &mut NodeReport, service: Service) {
     (report.software, report.lists_software) = (Some(vec![service]), true);
 }
 
-fn patched(report: &mut NodeReport) {
+pub(crate) fn patched(report: &mut NodeReport) {
     let finding = Finding { state: Protection::Patched, build: "old".into(), why: None };
     report.processes.as_mut().unwrap()[0].fixes.insert("fix".into(), finding);
 }
 
-fn fixable() -> Impact {
+pub(crate) fn fixable() -> Impact {
     Impact::FixedIn("2".into())
 }
 
 /// Each build has each finding. `CVE-1` has the alias `GHSA-1`, and so on.
-fn scan_of(builds: &[&str], findings: &[(&str, &str, Impact)]) -> Scan {
+pub(crate) fn scan_of(builds: &[&str], findings: &[(&str, &str, Impact)]) -> Scan {
     let (mut scan, mut found) = (Scan::default(), FileScan::default());
     for (id, severity, impact) in findings.iter().cloned() {
         let component = Component {
@@ -60,7 +60,7 @@ fn scan_of(builds: &[&str], findings: &[(&str, &str, Impact)]) -> Scan {
 }
 
 /// Returns the bytes for the database.
-fn upload(world: &mut World, scan: Scan) -> Vec<u8> {
+pub(crate) fn upload(world: &mut World, scan: Scan) -> Vec<u8> {
     let received = ReceivedScan::new(world.now(), scan);
     let stored = received.encode();
     world.fleet.scanned("operator", received);
@@ -85,18 +85,18 @@ fn gaps(world: &World) -> String {
     all(world).unchecked.unwrap().join("\n")
 }
 
-fn one(world: &World, name: &str) -> VulnerabilityView {
+pub(crate) fn one(world: &World, name: &str) -> VulnerabilityView {
     let [view] = world.fleet.exposure(Some(name)).unwrap().vulnerabilities.try_into().unwrap();
     view
 }
 
 /// Exposed, unknown, patched and not affected.
-fn counts(world: &World, name: &str) -> [u64; 4] {
+pub(crate) fn counts(world: &World, name: &str) -> [u64; 4] {
     let view = one(world, name);
     [view.counts.exposed, view.counts.unknown, view.counts.patched, view.not_affected.values().sum()]
 }
 
-fn add_bundle(world: &mut World, changes: &str) {
+pub(crate) fn add_bundle(world: &mut World, changes: &str) {
     world.fix("fix", ("old", "new"), changes);
     world.fleet.uploaded(
         "operator",
@@ -106,7 +106,7 @@ fn add_bundle(world: &mut World, changes: &str) {
     world.read_bundles();
 }
 
-fn proposal(progress: Readiness, [builds, open, closed, absent]: [&str; 4]) -> Command {
+pub(crate) fn proposal(progress: Readiness, [builds, open, closed, absent]: [&str; 4]) -> Command {
     let set = |words: &str| words.split_whitespace().map(str::to_owned).collect();
     Command::Propose(Box::new(Proposal {
         name: "web-2".into(),

@@ -101,6 +101,27 @@ fn replay(fleet: &mut Fleet, log: &[Record]) {
     }
 }
 
+/// What a node reports once it has carried out its orders.
+pub(crate) fn obeyed(assignments: &[Assignment]) -> Vec<PatchReport> {
+let patches = assignments.iter().map(|assignment| {
+            let order = assignment.order.unwrap_or_default();
+            let observed = match order.desired {
+                Desired::On => Observed::On,
+                Desired::Dark => Observed::Dark,
+                Desired::Off | Desired::Removed => Observed::Removed,
+            };
+            PatchReport {
+                rollout: assignment.rollout.clone(),
+                processes: 1,
+                generation: order.generation,
+                observed,
+                ready: true,
+                ..PatchReport::default()
+            }
+        });
+        patches.collect()
+}
+
 /// `more` is added to the table of each key.
 pub(crate) fn root(more: &str) -> TrustRoot {
     root_with(more, "")
@@ -291,25 +312,9 @@ impl World {
         edit: impl FnOnce(&mut NodeReport),
     ) -> Result<Receipt, ApiError> {
         let assignments = self.fleet.desired(node).assignments;
-        let patches = assignments.iter().map(|assignment| {
-            let order = assignment.order.unwrap_or_default();
-            let observed = match order.desired {
-                Desired::On => Observed::On,
-                Desired::Dark => Observed::Dark,
-                Desired::Off | Desired::Removed => Observed::Removed,
-            };
-            PatchReport {
-                rollout: assignment.rollout.clone(),
-                processes: 1,
-                generation: order.generation,
-                observed,
-                ready: true,
-                ..PatchReport::default()
-            }
-        });
         self.count += 1;
         let mut report =
-            NodeReport { sequence: self.count, patches: patches.collect(), ..NodeReport::default() };
+            NodeReport { sequence: self.count, patches: obeyed(&assignments), ..NodeReport::default() };
         (self.describe)(node, &assignments, &mut report);
         edit(&mut report);
         self.fleet.report(&self.peers[node], report)

@@ -96,6 +96,13 @@ impl Observations {
         self.accusers = self.accusers + usize::from(accuses) - usize::from(earlier);
     }
 
+    /// Frees a slot for another node.
+    pub(super) fn forget(&mut self, name: &str, slot: usize) {
+        self.set_report(slot, None, None);
+        self.slots.remove(name);
+        self.lapses.remove(&slot);
+    }
+
     /// Notes that the last report of a node causes no event in the present state.
     pub(super) fn set_quiet(&mut self, name: &str, slot: usize) {
         if !self.slots.contains_key(name) {

@@ -19,7 +19,7 @@ impl Rollout {
     /// After a resume, acknowledges the incidents of these nodes that have come since their alarms.
     pub(super) fn acknowledge(&mut self, nodes: Vec<String>) {
         for node in nodes {
-            let member = &self.state.members[&node];
+            let Some(member) = self.state.members.get(&node) else { continue };
             if let Some(text) = self.seen.last_report(member.slot).and_then(|report| incident(member, report))
             {
                 self.record(Event::Acknowledged(node, text));

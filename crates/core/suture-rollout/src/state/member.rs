@@ -58,7 +58,7 @@ pub struct Member {
     /// The groups that the plan declares it for.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) declared: Vec<String>,
-    /// How many nodes joined before it. A tick finds its report by this, and compares no names.
+    /// A tick finds its report by this number, and compares no names.
     pub(crate) slot: usize,
     /// Whether it has the labels of the plan, which no child plan changes.
     pub(super) has_labels: bool,

@@ -108,12 +108,16 @@ impl World<'_> {
             self.machines[node].agent.restart();
             self.machines[node].assignment = None;
         }
-        if !was_connected && host.is_connected() {
+        if begins && matches!(trouble, Trouble::Moved | Trouble::Vanished) {
+self.machines[node].agent = crate::agent::new(self.scenario, node);
+(host.finished, host.crashed) = Default::default();
+}
+if !was_connected && host.is_connected() {
             self.catch_up(node);
             self.truth.follow(node)?;
         }
         match trouble {
-            Trouble::Retired => self.introduce(node),
+            Trouble::Retired | Trouble::Vanished => self.introduce(node),
             Trouble::OtherWork => self.tell_of_other_work(),
             _ => Ok(()),
         }

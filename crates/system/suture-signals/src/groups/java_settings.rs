@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -14,7 +13,7 @@ pub struct Settings(pub(super) BTreeMap<String, String>);
 /// The server's user may own the file, so no error quotes it, and a pipe in its place holds nothing up.
 pub(super) fn read(path: &Path) -> Result<Vec<u8>, String> {
     let mut content = Vec::new();
-    let file = std::fs::File::options().read(true).custom_flags(nix::libc::O_NONBLOCK).open(path);
+    let file = crate::inside::open(path);
     file.and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut content))
         .map_err(|error| format!("`{}` can't be read: {error}", path.display()))?;
     Ok(content)

@@ -3,7 +3,7 @@
 use suture_fleet_api::node::PatchReport;
 use suture_node::{LinkStatus, Running};
 use suture_rollout::{Membership, Observed, Readiness};
-use suture_text::page::{Column, Look, Page, Tone};
+use suture_text::page::{Column, Look, Page, Tone, listed};
 
 pub(super) fn text(running: &Running, look: &Look) -> String {
     const INDENT: usize = 4;
@@ -16,6 +16,14 @@ pub(super) fn text(running: &Running, look: &Look) -> String {
         link(fleet, &running.source, &mut page);
     } else if running.status.bundles.is_empty() {
         page.line(&format!("there are no bundles in {}", running.source));
+    }
+    if !running.instances.is_empty() {
+        page.heading("Instances, with their processes");
+        let row = |(name, pids): (&String, &Vec<i32>)| {
+            let pids: Vec<_> = pids.iter().map(i32::to_string).collect();
+            vec![cell(name, Tone::Strong), cell(&listed(&pids, 4), Tone::Plain)]
+        };
+        page.table(&[Column::Left; 2], running.instances.iter().map(row).collect());
     }
     for bundle in &running.status.bundles {
         page.heading(&format!("{}: {}", bundle.file, bundle.summary()));

@@ -19,7 +19,11 @@ const TOKEN_BYTES_MAX: u64 = 4 << 20;
 
 pub(crate) fn init(args: &InitArgs, console: &Console) -> Result<Exit, Failure> {
     let me = args.me.clone().or_else(|| suture_process::user_name(suture_os::process::effective_uid()));
+    // The check of the server's settings changes the working directory.
+    let values = args.kubernetes.as_ref().map(std::path::absolute).transpose();
+    let values = values.map_err(|error| Failure::usage("--kubernetes names no file").why(&error))?;
     let founding = Founding {
+        kubernetes: values.as_deref(),
         me: &me
             .ok_or_else(|| Failure::usage("your user name is unknown").help("give your name with --me"))?,
         key: args.key.as_deref(),
@@ -33,15 +37,30 @@ pub(crate) fn init(args: &InitArgs, console: &Console) -> Result<Exit, Failure> 
     let fleet = founding.run(console)?;
     console.answer(&document(&fleet), |look| {
         let mut page = Page::new(*look);
-        page.heading(&format!("The fleet runs at {}, and you are logged in as {}", fleet.url, founding.me));
-        page.prose(INDENT, "", Tone::Plain, "Keep a backup of /var/lib/suture-server. `suture fleet token --role commander` logs a browser in.");
+        let (runs, keys, nodes) = match &values {
+            Some(file) => (
+                "will run",
+                format!("{}, and keep it secret", file.display()),
+                "For the cluster, with the namespaces whose pods may be patched",
+            ),
+            None => {
+                ("runs", "/var/lib/suture-server".to_owned(), "For each node, within a week; keep it secret")
+            }
+        };
+        page.heading(&format!("The fleet {runs} at {}, and you are logged in as {}", fleet.url, founding.me));
+        page.prose(
+            INDENT,
+            "",
+            Tone::Plain,
+            &format!("Keep a backup of {keys}. `suture fleet token --role commander` logs a browser in."),
+        );
         page.heading("Safeguards that its policy omits, so that two people are enough");
         for text in GIVEN_UP {
             page.prose(INDENT, "-", Tone::Warn, text);
         }
         page.heading(&format!("For {}, once and without sudo", listed(&fleet.people[1..], 8)));
         page.line(&fleet.person_line);
-        page.heading("For each node, within a week; keep it secret");
+        page.heading(nodes);
         page.line(&fleet.node_line);
         page.finish()
     })?;

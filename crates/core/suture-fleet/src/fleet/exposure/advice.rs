@@ -24,7 +24,7 @@ impl Advice {
     pub(super) fn without_bundle(
         judged: &Judged<'_>,
         service: &Service,
-        is_covered: bool,
+        (is_covered, has_image): (bool, bool),
         proposal: Option<&ProposalSummary>,
     ) -> Self {
         let ComponentFinding { id, component, impact, .. } = judged.finding;
@@ -49,7 +49,7 @@ impl Advice {
             let why = format!("it still runs {runs}, although {installed} is installed; {fixed} has the fix");
             return advice(why, restart.unwrap_or_else(|| format!("restart {daemon}")));
         }
-        let upgrade = if is_packaged {
+        let upgrade = if is_packaged && !has_image {
             format!("`apt-get install --only-upgrade {name}`, then restart {daemon}")
         } else {
             format!("deploy {daemon} with {name} {} or later", plain(fixed))

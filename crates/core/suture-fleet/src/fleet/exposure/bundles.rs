@@ -10,13 +10,12 @@ use suture_rollout::{Observed, Phase};
 
 use super::advice::Advice;
 use crate::fleet::Fleet;
+use crate::fleet::instances::runs;
 use crate::gated::GatedRollout;
 use crate::nodes::{Machine, patch_of};
 
 /// A shorter beginning of a digest could be meant as something else.
 const DIGITS_MIN: usize = 8;
-/// The kernel cuts the name of a process to so many bytes.
-const NAME_BYTES: usize = 15;
 const NOT_COMPARED: &str = "no rollout gives the node the bundle, so its build is not compared with it";
 
 /// A vulnerability, and the bundles that close it.
@@ -232,7 +231,8 @@ impl<'a> Vulnerability<'a> {
     /// Whether a process that nobody has compared with the bundles may run another build of what they patch.
     fn may_concern(&self, group: &ProcessGroup, names: &BTreeSet<&str>) -> bool {
         let mut parts = self.remedies.iter().flat_map(|remedy| remedy.parts);
-        names.contains(group.name.as_str()) || parts.any(|part| part.program.is_none() || runs(group, part))
+        names.contains(group.name.as_str())
+            || parts.any(|part| part.program.is_none() && group.builds.len() != 1 || runs(group, part))
     }
 
     /// Whether a node compares a group with a bundle. One for another program doesn't count.
@@ -254,17 +254,19 @@ impl<'a> Vulnerability<'a> {
         let planned = self.remedies.iter().rev().find(|remedy| remedy.rollout(node).is_some());
         // Until a plan says which nodes it is about, each may have the hole.
         let is_unplanned = self.remedies.iter().all(|remedy| remedy.rollouts.is_empty());
-        let possible = planned.or(self.remedies.last().filter(|_| is_unplanned));
+        let possible = planned.or(self.remedies.last().filter(|_| is_unplanned || machine.place.is_some()));
         // A rollout that is over takes no new members.
         let mut rollouts = self.remedies.iter().flat_map(|remedy| &remedy.rollouts).map(|own| own.state());
         let is_late =
             rollouts.any(|own| !own.members().contains_key(node) && machine.node.has(&own.plan().labels));
         let suspected = |group| {
-            self.remedies.last().filter(|_| is_unplanned || is_late || self.may_concern(group, names))
+            self.remedies.last().filter(|_| {
+                (is_unplanned || is_late) && !machine.is_found() || self.may_concern(group, names)
+            })
         };
         let Some(report) = report.filter(|_| machine.cloned.is_none()) else {
             let remedy = possible.or_else(|| machine.last_groups().find_map(suspected));
-            let why = machine.cloned.as_deref().unwrap_or("the node doesn't report");
+            let why = machine.cloned.as_deref().unwrap_or(machine.silence().0);
             return rows.extend(remedy.map(|remedy| remedy.unknown(why)));
         };
         for group in report.processes.iter().flatten() {
@@ -291,7 +293,7 @@ impl<'a> Vulnerability<'a> {
             });
             rows.extend(patches.min_by_key(|row| row.state));
         }
-        if rows.is_empty() {
+        if rows.is_empty() && (planned.is_some() || !machine.is_found()) {
             let is_skipped = |remedy: &Remedy<'_>| {
                 remedy.rollout(node).is_some_and(|own| own.state().members()[node].skipped)
             };
@@ -299,13 +301,6 @@ impl<'a> Vulnerability<'a> {
             rows.extend(remedy.map(|remedy| remedy.unknown("no process runs a build that the bundle knows")));
         }
     }
-}
-
-/// Whether a group has the name of the program that a part patches.
-fn runs(group: &ProcessGroup, part: &Part) -> bool {
-    let stem = group.name.split('.').next().unwrap_or_default();
-    let is_cut = group.name.len() >= NAME_BYTES;
-    part.program.as_ref().is_some_and(|program| program == stem || is_cut && program.starts_with(stem))
 }
 
 impl Fleet {

@@ -30,6 +30,8 @@ pub(super) struct Tally<'a> {
     listed: BTreeMap<Protection, usize>,
     /// The groups for which the bundles have answered.
     counted: BTreeSet<*const ProcessGroup>,
+    /// The worst state in the pods of each image.
+    images: BTreeMap<&'a str, Protection>,
 }
 
 impl<'a> Tally<'a> {
@@ -41,8 +43,8 @@ impl<'a> Tally<'a> {
         is_named: bool,
     ) -> VulnerabilityView {
         let view = VulnerabilityView { id: line(id), ..VulnerabilityView::default() };
-        let (listed, counted) = Default::default();
-        let mut tally = Self { fleet, verdicts, id, bundled, is_named, view, listed, counted };
+        let (listed, counted, images) = Default::default();
+        let mut tally = Self { fleet, verdicts, id, bundled, is_named, view, listed, counted, images };
         if let Some(bundled) = bundled {
             tally.add_bundles(bundled);
         }
@@ -50,6 +52,8 @@ impl<'a> Tally<'a> {
             tally.add_class(*class, verdict);
         }
         let mut view = tally.view;
+        let patched = tally.images.into_iter().filter(|(_, state)| *state == Protection::Patched);
+        view.protected_images = patched.map(|(image, _)| image.to_owned()).collect();
         view.processes.sort_by(|one, other| (one.state, &one.node).cmp(&(other.state, &other.node)));
         view.processes.truncate(if is_named { usize::MAX } else { LISTED_MAX });
         view
@@ -74,6 +78,7 @@ impl<'a> Tally<'a> {
                 self.counted.extend(machine.last_groups().map(ptr::from_ref));
             }
             self.view.counts += (row.state, row.count);
+            self.count_image(machine, row.state);
             let evidence = row.group.and_then(|group| self.count_evidence(group, row.state, row.count));
             if self.has_room(row.state) {
                 let advice =
@@ -114,7 +119,11 @@ impl<'a> Tally<'a> {
         } else {
             members.clone().map(|(_, group)| group.count).fold(0, u32::saturating_add)
         };
+        if matches!(verdict.judged.verdict, ScanVerdict::Accepted(_) | ScanVerdict::Deferred) {
+            self.count_image(class.members[0].0, Protection::Exposed);
+        }
         if let Some(state) = self.count(verdict, class.is_fresh, count) {
+            self.count_image(class.members[0].0, state);
             let evidence = self.count_evidence(class.members[0].1, state, count);
             for (machine, group) in members {
                 if !self.has_room(state) {
@@ -123,7 +132,7 @@ impl<'a> Tally<'a> {
                 let advice = (state == Protection::Exposed)
                     .then(|| self.advise(machine, group, verdict, class.is_covered));
                 let why = (!class.is_fresh)
-                    .then(|| machine.cloned.clone().unwrap_or_else(|| "the node doesn't report".to_owned()));
+                    .then(|| machine.cloned.clone().unwrap_or_else(|| machine.silence().0.to_owned()));
                 let process = process(machine, Some(group), state, Some(&verdict.judged.file.build));
                 self.list(ProcessView { evidence, why, ..process }, advice);
             }
@@ -150,6 +159,12 @@ impl<'a> Tally<'a> {
         Some(state)
     }
 
+    fn count_image(&mut self, machine: &'a Machine, state: Protection) {
+        if let Some(image) = machine.image() {
+            self.images.entry(image).and_modify(|worst| *worst = state.min(*worst)).or_insert(state);
+        }
+    }
+
     fn count_evidence(
         &mut self,
         group: &ProcessGroup,
@@ -172,7 +187,12 @@ impl<'a> Tally<'a> {
         let bundled = self.bundled.filter(|_| is_covered);
         let Some(remedy) = bundled.and_then(|bundled| bundled.remedy_for(&machine.node.name, build)) else {
             let proposal = self.verdicts.proposal(build, self.id);
-            return Advice::without_bundle(&verdict.judged, verdict.service, is_covered, proposal);
+            return Advice::without_bundle(
+                &verdict.judged,
+                verdict.service,
+                (is_covered, machine.image().is_some()),
+                proposal,
+            );
         };
         let advice = self.fleet.advise_on_bundle(machine, remedy);
         let reported = group.fixes.get(remedy.digest).and_then(|finding| finding.why.clone());

@@ -122,6 +122,7 @@ impl<'a> Verdicts<'a> {
                     applied.clone(),
                     &group.fixes,
                     &group.builds,
+                    machine.image(),
                 );
                 let index = *known.entry(key).or_insert_with(|| {
                     self.classes.push(Class {
@@ -207,7 +208,7 @@ pub(super) fn node_problem(fleet: &Fleet, machine: &Machine) -> Option<(&'static
         _ if machine.cloned.is_some() => {
             ("several machines report as this node", "`suture fleet nodes` has the remedy")
         }
-        None => ("the node doesn't report", "start its agent, or run `suture fleet retire`"),
+        None => machine.silence(),
         Some(report) if !report.lists_software => (
             "the agent doesn't list all of its software",
             "upgrade an agent of an earlier release, and set `list_software = true`",

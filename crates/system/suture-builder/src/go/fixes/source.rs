@@ -33,8 +33,11 @@ pub(super) fn imports(text: &[u8]) -> Vec<String> {
         .map(|start| memmem::find(&text[last..], start.as_bytes()));
     let end = ends.into_iter().flatten().min().map_or(text.len(), |end| last + end);
     let head = String::from_utf8_lossy(&text[..end]);
-    let quoted =
-        head.lines().filter(|line| !line.starts_with("//")).flat_map(|line| line.split(['"', '`']).skip(1));
+    let quoted = head
+        .lines()
+        .filter(|line| !line.starts_with("//"))
+        .filter_map(|line| line.split(" // import ").next())
+        .flat_map(|line| line.split(['"', '`']).skip(1));
     quoted.filter(|path| crate::go::modules::is_path(path)).map(str::to_owned).collect()
 }
 
@@ -96,8 +99,7 @@ mod tests {
 
     #[test]
     fn imports_are_found_after_a_comment_with_code() {
-        let text =
-            "/*\nfunc Example()\n*/\npackage p\nimport (\r\n\tx \"a/b\"\r\n)\nimport `c`\nvar d = \"e\"\n";
+        let text = "/*\nfunc Example()\n*/\npackage p // import \"own/p\"\nimport (\r\n\tx \"a/b\"\r\n)\nimport `c`\nvar d = \"e\"\n";
         assert_eq!(imports(text.as_bytes()), ["a/b", "c"]);
     }
 

@@ -9,7 +9,7 @@ use suture_host::software::{self, Running};
 use suture_os::sockets::{Protocol, listening};
 use suture_proposal::consensus::Role;
 use suture_proposal::daemons::{Daemon, Guess, Process, written};
-use suture_proposal::invitation::Invitation;
+
 use suture_signals::{Sampler, groups};
 use toml::Table;
 
@@ -17,7 +17,7 @@ use toml::Table;
 const INSTANCES_MAX: usize = 64;
 
 /// The processes by their names, without those of the kernel.
-pub(crate) fn by_name(pids: &[i32]) -> BTreeMap<String, Vec<i32>> {
+pub fn by_name(pids: &[i32]) -> BTreeMap<String, Vec<i32>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
     for pid in pids.iter().copied().filter(|pid| suture_os::process::runs_a_program(*pid)) {
         all.entry(software::name(pid)).or_default().push(pid);
@@ -26,16 +26,17 @@ pub(crate) fn by_name(pids: &[i32]) -> BTreeMap<String, Vec<i32>> {
 }
 
 /// Whether one of them waits for clients of the network.
-pub(crate) fn serves(pids: &[i32]) -> bool {
+pub fn serves(pids: &[i32]) -> bool {
     pids.chunks(1).any(|pid| {
         [Protocol::Tcp, Protocol::Udp].iter().any(|protocol| !listening(pid, *protocol).is_empty())
     })
 }
 
-pub(crate) fn describe(name: &str, pids: &[i32]) -> Daemon {
+/// The daemon with these processes. It has no addresses in other networks than that of this thread.
+pub fn describe(name: &str, pids: &[i32]) -> Daemon {
     let network = |process: &str| fs::read_link(format!("/proc/{process}/ns/net")).ok();
     let reached: Vec<_> =
-        pids.iter().copied().filter(|pid| network(&pid.to_string()) == network("self")).collect();
+        pids.iter().copied().filter(|pid| network(&pid.to_string()) == network("thread-self")).collect();
     let addresses = listening(&reached, Protocol::Tcp);
     let process = |pid: &i32| {
         let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
@@ -57,39 +58,50 @@ pub(crate) fn describe(name: &str, pids: &[i32]) -> Daemon {
     }
 }
 
+/// Whether one of them is in another network than this process, as in a container.
+pub fn is_apart(pids: &[i32]) -> bool {
+    let own = crate::namespaces::network(std::process::id().cast_signed());
+    pids.iter().any(|pid| {
+        crate::namespaces::network(*pid).is_some_and(|network| Some(network) != own)
+            && !crate::namespaces::is_sandboxed(*pid)
+    })
+}
+
 /// A consensus group that a daemon is in, or may be in.
-pub(crate) struct Group {
-    pub(crate) table: Table,
+pub struct Group {
+    /// Its `[[group]]`.
+    pub table: Table,
     /// Why its member can't be asked. A rollout then counts it as away.
-    pub(crate) problem: Option<String>,
+    pub problem: Option<String>,
 }
 
 impl Group {
     /// Names the group by its identity. After an error it has the name of its preset.
-    pub(crate) fn identify(&mut self, invitation: &Invitation) -> Result<(), String> {
+    pub fn identify(&mut self, name: &dyn Fn(&str, &str) -> String) -> Result<(), String> {
         let member = settings("group", &self.table)?.groups.remove(0);
-        let name = invitation.group_name(&member.name, &groups::identity(&member)?);
+        let name = name(&member.name, &groups::identity(&member)?);
         self.table.insert("name".to_owned(), name.into());
         Ok(())
     }
 }
 
 /// The groups of a daemon.
-pub(crate) struct Groups {
-    pub(crate) role: Role,
+pub struct Groups {
+    /// Whether it is a member.
+    pub role: Role,
     /// A member has none if no preset reaches it.
-    pub(crate) found: Vec<Group>,
+    pub found: Vec<Group>,
 }
 
 impl Groups {
     /// Whether nothing shows that the daemon is a member, with or without a preset.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.role != Role::Member
     }
 }
 
 /// Asks each process of a daemon about its groups.
-pub(crate) fn groups(daemon: &Daemon) -> Groups {
+pub fn groups(daemon: &Daemon) -> Groups {
     let (mut roles, mut found) = (Vec::new(), Vec::<Group>::new());
     for process in &daemon.processes {
         roles.push(match daemon.group(process) {
@@ -112,7 +124,7 @@ pub(crate) fn groups(daemon: &Daemon) -> Groups {
 }
 
 /// Whether a daemon may be a member of a consensus group, with or without a preset.
-pub(crate) fn is_member(daemon: &Daemon, running: &[Running]) -> bool {
+pub fn is_member(daemon: &Daemon, running: &[Running]) -> bool {
     !groups(&daemon.clone().linking(running.iter().map(|running| &running.service))).is_empty()
 }
 
@@ -143,17 +155,22 @@ fn first_answer(guesses: Vec<Table>) -> Option<Group> {
     first
 }
 
-/// The signals that can be measured now.
-pub(crate) fn signals(daemon: &Daemon) -> Vec<Table> {
+/// The signals that can be measured now, with or without the one that only connects.
+pub fn signals(daemon: &Daemon, connects: bool) -> Vec<Table> {
     let works = |table: &Table| {
         let sampler = settings("signal", table).ok().and_then(|own| Sampler::new(&own.signals).ok());
         sampler.is_some_and(|mut sampler| sampler.sample(&[]).1.is_empty())
     };
-    daemon.signals().into_iter().filter_map(|guesses| guesses.into_iter().find(works)).collect()
+    daemon
+        .signals()
+        .into_iter()
+        .skip((!connects).into())
+        .filter_map(|guesses| guesses.into_iter().find(works))
+        .collect()
 }
 
 /// Whether an agent takes all of these signals together.
-pub(crate) fn fit(signals: &[Table]) -> bool {
+pub fn fit(signals: &[Table]) -> bool {
     parsed(&written("signal", signals)).is_ok_and(|own| Sampler::new(&own.signals).is_ok())
 }
 
@@ -161,7 +178,8 @@ fn settings(key: &str, table: &Table) -> Result<Settings, String> {
     parsed(&written(key, std::slice::from_ref(table)))
 }
 
-pub(crate) fn parsed(tables: &str) -> Result<Settings, String> {
+/// Reads tables of the settings by themselves.
+pub fn parsed(tables: &str) -> Result<Settings, String> {
     Settings::parse(&format!("version = 1\n[server]\nurls = [\"https://localhost\"]\nca = \"/\"\n{tables}"))
         .map_err(|error| error.what)
 }

@@ -1,0 +1,75 @@
+//! Opens the readiness gate of a pod once its containers have their patches.
+//!
+//! The condition outlives a restart of a container, so its message names the runs that it is for.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::SyncSender;
+use std::time::{Duration, Instant};
+
+use suture_fleet::Notice;
+use suture_kube::Pod;
+
+use super::Write;
+use crate::engine::Handle;
+
+/// A write is repeated unless the watch shows it by then.
+const REPEAT_AFTER: Duration = Duration::from_secs(2);
+
+/// The pods whose gates are not open for their present runs, by the message that would open each.
+#[derive(Default)]
+pub(super) struct Gates(BTreeMap<String, Closed>);
+
+#[derive(Default)]
+struct Closed {
+    /// Since when only the gate keeps the pod out of service.
+    since: Option<Instant>,
+    written: Option<(bool, Instant)>,
+}
+
+fn message(pod: &Pod) -> String {
+    let ids: Vec<_> = pod.containers.iter().map(|container| format!("{:.12}", container.id)).collect();
+    format!("for the containers {}", ids.join(", "))
+}
+
+impl Gates {
+    /// Returns an alarm for each gate that it has opened without the patches.
+    pub(super) fn keep<'p>(
+        &mut self,
+        engine: &Handle,
+        pods: impl Iterator<Item = &'p Pod>,
+        timeout: Duration,
+        writes: &SyncSender<Write>,
+    ) -> Vec<Notice> {
+        let closed: Vec<_> =
+            pods.filter(|pod| !pod.is_leaving && pod.gate != Some(message(pod))).cloned().collect();
+        let judged = engine.wait_for(|leader| {
+            let is_patched = |pod: &Pod| {
+                pod.containers.iter().all(|one| leader.fleet.is_up_to_date(&pod.instance(one), &one.id))
+            };
+            closed.into_iter().map(|pod| (is_patched(&pod), pod)).collect::<Vec<_>>()
+        });
+        let (mut earlier, mut alarms, now) = (std::mem::take(&mut self.0), Vec::new(), Instant::now());
+        for (is_patched, pod) in judged.unwrap_or_default() {
+            let gate =
+                self.0.entry(message(&pod)).or_insert_with_key(|key| earlier.remove(key).unwrap_or_default());
+            // Until it is ready, a start script may not have become its daemon.
+            let is_ready = pod.containers.iter().all(|container| container.is_ready);
+            let opens = is_ready && (is_patched || now - *gate.since.get_or_insert(now) >= timeout);
+            let is_written =
+                gate.written.is_some_and(|(opened, at)| opened == opens && now - at < REPEAT_AFTER);
+            if is_written || !opens && pod.gate.as_deref() == Some("") {
+                continue;
+            }
+            if gate.written.replace((opens, now)).is_none_or(|(opened, _)| !opened) && opens && !is_patched {
+                let text = format!(
+                    "The pod goes into service, although its patches are not confirmed after {timeout:?}"
+                );
+                tracing::warn!(namespace = pod.namespace, pod = pod.name, "{text}");
+                alarms.push(Notice { pod: pod.uid.clone(), reason: "GateTimedOut", text, is_warning: true });
+            }
+            let message = if opens { message(&pod) } else { String::new() };
+            let _ = writes.try_send(Box::new(move |cluster| cluster.set_gate(&pod, &message)));
+        }
+        alarms
+    }
+}

@@ -1,0 +1,56 @@
+//! Takes the programs that pods run out of their images, so that nobody copies them to a machine that builds.
+
+use std::path::Path;
+
+use suture_fleet_api::software::{Ecosystem, SoftwareView};
+use suture_host::{Failure, software};
+use suture_proposal::update::{Target, Update};
+
+use crate::Voice;
+use crate::supply::Supply;
+
+/// Jars and packages need no image, because their registries have the same files.
+pub(super) fn fetch_programs(
+    update: &Update,
+    fleet: &SoftwareView,
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> Result<(), Failure> {
+    let is_linked = |target: &&Target| {
+        target.steps.iter().any(|step| matches!(step.from.ecosystem, Ecosystem::Go | Ecosystem::Cargo))
+    };
+    for target in update.targets.iter().filter(is_linked).filter(|target| supply.program(target).is_none()) {
+        let places = fleet.services.iter().flat_map(|view| {
+            let files = view.service.files.iter().filter(|file| file.build == target.build);
+            files.flat_map(|file| view.images.iter().map(|image| (image, &file.path)))
+        });
+        let mut result = Ok(());
+        for (image, path) in places {
+            voice.step(&format!("pulling {image}"));
+            result = fetch(image, path, target, &supply.pulled(target)).map_err(|why| {
+                Failure::unexpected("the program can't be taken from its image")
+                    .why(&format!("{image} can't be used: {why}"))
+                    .help(format!(
+                        "log in to the registry, as with `docker login`, or copy the program to {}",
+                        supply.place(target.name()).display()
+                    ))
+            });
+            if result.is_ok() {
+                break;
+            }
+        }
+        result?;
+    }
+    Ok(())
+}
+
+fn fetch(image: &str, path: &str, target: &Target, to: &Path) -> Result<(), Box<dyn std::error::Error>> {
+    let directory = suture_os::files::directory_of(to);
+    std::fs::create_dir_all(directory)?;
+    let mut file = tempfile::NamedTempFile::new_in(directory)?;
+    suture_kube::image::copy_file(image, path, &mut file)?;
+    if software::build_id(file.path()).as_ref() != Some(&target.build) {
+        return Err(format!("its {path} is not the build that runs").into());
+    }
+    Ok(file.persist(to).map(drop)?)
+}

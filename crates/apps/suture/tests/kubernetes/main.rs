@@ -1,0 +1,42 @@
+//! Installs the Helm chart in a real cluster. Each script is one test, and `store.sh` has their workload.
+
+use std::path::Path;
+use std::process::Command;
+
+fn run(name: &str) {
+    if !Path::new("/sys/fs/cgroup/memory").is_dir() {
+        return eprintln!("skipped: scripts/cluster needs cgroup v1");
+    }
+    let script = format!("{}/tests/kubernetes/{name}.sh", env!("CARGO_MANIFEST_DIR"));
+    let output = Command::new("bash").arg(script).env("SUTURE", env!("CARGO_BIN_EXE_suture")).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+}
+
+mod in_a_cluster {
+    use super::run;
+
+    #[test]
+    fn rollout() {
+        run("rollout");
+    }
+
+    #[test]
+    fn deep_builder() {
+        run("builder");
+    }
+
+    #[test]
+    fn deep_churn() {
+        run("churn");
+    }
+
+    #[test]
+    fn deep_daemons() {
+        run("daemons");
+    }
+
+    #[test]
+    fn deep_outages() {
+        run("outages");
+    }
+}
