@@ -1,5 +1,5 @@
 # The measurements. `make bench NAME=fleet` makes `bench-fleet`, and the first one is the default.
-BENCHES := bench-figures bench-fleet bench-groups bench-chain releases packages updates go-fixes jvm-fixes
+BENCHES := bench-figures bench-fleet bench-kubernetes bench-groups bench-chain releases packages updates go-fixes jvm-fixes
 .PHONY: $(BENCHES)
 
 bench-figures: setup ## the figures that the documents quote (about forty minutes; the first time twenty more, for builds)
@@ -34,6 +34,10 @@ bench-groups: setup ## etcd, CometBFT and ZooKeeper under load, patched live and
 	@PROFILE=release demo/run --etcd-module beside-restart
 	@PROFILE=release demo/run --cometbft beside-restart
 	@PROFILE=release demo/run --zookeeper beside-restart
+
+bench-kubernetes: setup ## an agent with 100 pods, and the server's core with 50,000 instances (needs root; ten minutes after the builds)
+	@programs=$$(PROFILE=release scripts/build suture); SUTURE=$$programs/suture benches/kubernetes
+	$(CARGO) test --quiet --release --package suture-fleet --test fleet -- --ignored --nocapture fifty_thousand
 
 bench-chain: setup ## seven validators under load, patched live and by rolling restart; plot in demo/out (five minutes; the first time six more)
 	@programs=$$(PROFILE=release demo/build-chain --optimised frame-length); \

@@ -1,6 +1,6 @@
 # The demos. `make demo NAME=etcd` makes `etcd-demo`, and the first one is the default.
 DEMOS := redis-demo zookeeper-demo nats-demo etcd-demo cometbft-demo agent-demo fleet-demo real-clients drill drill-daemons \
-  chain
+  chain kubernetes-demo
 .PHONY: $(DEMOS)
 
 # The demo chain is a workspace of its own. All its targets share one build of its dependencies.
@@ -15,6 +15,9 @@ zookeeper-demo: ## rolls a security fix over three stock ZooKeeper members under
 
 nats-demo: setup ## gives three members of a released nats-server all live fixes under load, by one propose and one approve (needs root; a quarter of an hour)
 	@programs=$$(scripts/build suture); demo/nats/run $$programs/suture $(CACHE)/nats
+
+kubernetes-demo: setup ## installs the chart in a throwaway cluster, and patches three NATS pods under load (needs root; a quarter of an hour); GROUP=zookeeper
+	@programs=$$(scripts/build suture); SUTURE=$$programs/suture demo/kubernetes/run $(GROUP)
 
 etcd-demo: setup ## rolls a security fix over three stock etcd members under load, and rolls a bad patch back (needs root; twenty minutes, the first time)
 	@demo/run --etcd good-patch bad-patch

@@ -57,7 +57,7 @@ try-install: setup ## makes the package and installs it in a system of its own, 
 try-service: setup package ## boots a Debian in a container, with agent and server as services there, and updates nginx (two minutes; needs systemd-container)
 	@scripts/try-service
 
-try-deploy: setup package ## runs the tarball on Debian 11 and 13, builds and runs the container image, validates the DaemonSet
+try-deploy: setup package ## runs the tarball on Debian 11 and 13, and builds and runs the container images
 	@scripts/try-deploy
 
 properties: ## the property tests of policy, agent and cases with 2,000 cases each (some minutes)

@@ -12,6 +12,7 @@ mod joining;
 mod pods;
 mod proposals;
 mod refusals;
+mod releases;
 mod reports;
 mod scans;
 mod signers;

@@ -190,7 +190,7 @@ impl Plan {
     }
 
     /// Whether the patch may be switched on only for a point of activation.
-    pub(crate) fn needs_point(&self) -> bool {
+    pub fn needs_point(&self) -> bool {
         self.class == Class::Replicated && self.method.is_live() || self.activation.is_some()
     }
 

@@ -78,7 +78,13 @@ impl Host {
     }
 
     pub(crate) fn has_process(&self) -> bool {
-        !self.has_any(&[Trouble::Down, Trouble::Moved, Trouble::Vanished, Trouble::Retired, Trouble::ProcessDown])
+        !self.has_any(&[
+            Trouble::Down,
+            Trouble::Moved,
+            Trouble::Vanished,
+            Trouble::Retired,
+            Trouble::ProcessDown,
+        ])
     }
 
     pub(crate) fn build(&self) -> Build {
@@ -98,7 +104,13 @@ impl Host {
     }
 
     pub(crate) fn has_agent(&self) -> bool {
-        !self.has_any(&[Trouble::Down, Trouble::Moved, Trouble::Vanished, Trouble::Retired, Trouble::AgentDown])
+        !self.has_any(&[
+            Trouble::Down,
+            Trouble::Moved,
+            Trouble::Vanished,
+            Trouble::Retired,
+            Trouble::AgentDown,
+        ])
     }
 
     pub(crate) fn lie(&self) -> Option<Lie> {

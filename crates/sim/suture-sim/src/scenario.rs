@@ -184,10 +184,10 @@ pub(crate) enum Trouble {
     /// Another rollout works on it.
     OtherWork,
     Retired,
-/// Its pod is deleted. The next one has its name, and nothing of its agent's state.
-Moved,
-/// The same, and the server forgets it meanwhile.
-Vanished,
+    /// Its pod is deleted. The next one has its name, and nothing of its agent's state.
+    Moved,
+    /// The same, and the server forgets it meanwhile.
+    Vanished,
     /// It is restarted with another build, which has the fix or lacks it.
     Upgraded(Build),
     /// A second fix has taken the patch's place.

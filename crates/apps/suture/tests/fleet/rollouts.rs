@@ -4,6 +4,7 @@ use std::fs;
 
 use suture_fleet_api::ErrorKind;
 use suture_fleet_api::act::Steering;
+use suture_fleet_api::view::NodeState;
 use suture_fleet_api::view::RolloutState::{Completed, RolledBack};
 
 use crate::fixture::sign;
@@ -81,4 +82,31 @@ fn a_patch_that_changes_messages_needs_two_approvals_and_a_replicated_one_an_act
     });
     let error = fleet.create("rule", "rule", QUICK).unwrap_err();
     assert!(error.message.contains("give dark stages and an [activation]"), "{error}");
+}
+
+#[test]
+fn instances_of_one_machine_are_patched_one_by_one() {
+    let fleet = Fleet::start("instances", "");
+    // Only the first of these gets an agent.
+    let mut services = ["a", "b", "c"].map(|name| fleet.prepare_node(name, ""));
+    let names = format!("names = {:?}", services.each_ref().map(|service| &service.program));
+    let settings =
+        format!("version = 1\ntrust = '../trust'\n[[patch]]\nbundle = '*'\n{names}\n[[instance]]\n{names}\n");
+    fs::write(services[0].here.join("agent.toml"), settings).unwrap();
+    services[0].start_agent();
+    let nodes = || fleet.client.fleet(&fleet.credentials()).unwrap().nodes;
+    until("the instances", nodes, |nodes| {
+        nodes.iter().filter(|view| view.state == NodeState::Online).count() == 4
+    });
+    fleet.roll_out("fix", APPROVED);
+    fleet.await_blocker("fix", "approval");
+    assert_eq!(running(&mut services, "fixed"), 1);
+    services[0].start_agent();
+    fleet.steer("fix", Steering::Promote(1)).unwrap();
+    assert_eq!(fleet.await_state("fix", Completed).summary.targets, 3);
+    services[1].start_target();
+    until("the restarted service", || running(&mut services, "fixed"), |count| *count == 3);
+    fleet.steer("fix", Steering::RollBack(1)).unwrap();
+    fleet.await_state("fix", RolledBack);
+    assert_eq!(running(&mut services, "old"), 3);
 }

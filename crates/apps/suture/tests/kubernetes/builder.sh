@@ -24,3 +24,10 @@ install_suture --values builder.yaml
 PATIENCE=600 await holds 'tostring | contains("waits for a reviewer")' exposure
 approve
 await says store new
+await is store-answer-1.0.1 completed
+
+say 'the fixed image'
+kubectl set image pod/store "store=$REGISTRY/store:new" > /dev/null
+await holds 'tostring | contains("the patch retired")' fleet log
+await has_event PatchRetired 'the image has the fix'
+counts 0 0 0

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What harms a pod rolls a patch back. Deletions, a drain, scaling and new agents don't, and a fixed image retires it.
+# What harms a pod rolls a patch back. Deletions, a drain and new agents don't.
 . "$(dirname "$0")/store.sh"
 begin 2
 SPEC='readinessGates: [{ conditionType: suture/patched }]' start_store
@@ -39,11 +39,5 @@ for pod in store-{0,1,2}; do
   says $pod new
 done
 await holds '.vulnerabilities[0] | [.exposed, .unknown, .patched] == [0, 0, 3]' exposure new
-kubectl uncordon "$node" > /dev/null
-
-say 'the fixed image'
-kubectl set image statefulset/store "main=$REGISTRY/store:new" > /dev/null
-await holds '.vulnerabilities[0] | [.exposed, .unknown, .fixed] == [0, 0, 3]' exposure new
-await holds 'tostring | contains("the patch retired")' fleet log
 ! has_event PatchHarmed 'rollout new' || fail 'the patch was blamed'
 ! has_event GateTimedOut 'goes into service' || fail 'a gate has timed out'

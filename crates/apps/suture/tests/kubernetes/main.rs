@@ -8,7 +8,8 @@ fn run(name: &str) {
         return eprintln!("skipped: scripts/cluster needs cgroup v1");
     }
     let script = format!("{}/tests/kubernetes/{name}.sh", env!("CARGO_MANIFEST_DIR"));
-    let output = Command::new("bash").arg(script).env("SUTURE", env!("CARGO_BIN_EXE_suture")).output().unwrap();
+    let output =
+        Command::new("bash").arg(script).env("SUTURE", env!("CARGO_BIN_EXE_suture")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
 }
 

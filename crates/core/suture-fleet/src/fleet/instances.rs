@@ -107,7 +107,7 @@ impl Fleet {
             trim(&mut report);
             let wanted = self.take_software(&name, &mut report);
             listed.extend(self.software.get(&name).map(|_| (local, wanted)));
-            self.notice_changes(&name, &report);
+
             self.take_state(&name, report);
         }
         listed

@@ -125,7 +125,8 @@ impl Fleet {
 
     /// Compares a report with the one before.
     pub(super) fn notice_changes(&mut self, name: &str, report: &NodeReport) {
-        let Some((run, (_, last))) = report.incarnation.as_ref().zip(self.nodes.by_name[name].last.as_ref())
+        let Some((run, (_, last))) =
+            report.incarnation.as_ref().zip(self.nodes.by_name.get(name).and_then(|own| own.last.as_ref()))
         else {
             return;
         };

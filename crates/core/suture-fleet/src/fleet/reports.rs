@@ -70,6 +70,8 @@ impl Fleet {
     /// Takes what a machine or an instance says about itself.
     pub(super) fn take_state(&mut self, node: &str, mut report: NodeReport) {
         self.reports += 1;
+        self.credit_later_releases(node, &mut report);
+        self.notice_changes(node, &report);
         self.history.add(node, self.clock, &std::mem::take(&mut report.samples));
         self.take_audit(node, report.audit.take());
         let (groups, patches) = (Arc::<[_]>::from(report.groups.as_slice()), report.patches.clone());

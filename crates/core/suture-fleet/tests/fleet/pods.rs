@@ -35,14 +35,22 @@ fn run(world: &mut World, seconds: u32) {
         let sequence = world.now().as_second().cast_unsigned();
         for node in world.peers.keys().cloned().collect::<Vec<_>>() {
             let report = |(name, desired): (String, DesiredState)| {
-                let signals = ["cpu", "memory", "threads", "descriptors", "restarts"].map(|name| (name.into(), Reading::Gauge(0.0)));
+                let signals = ["cpu", "memory", "threads", "descriptors", "restarts"]
+                    .map(|name| (name.into(), Reading::Gauge(0.0)));
                 let mut report = NodeReport {
                     patches: obeyed(&desired.assignments),
                     samples: vec![Sample { sequence, age_ms: 0, signals: signals.into() }],
                     incarnation: Some(Incarnation { pod: node.clone(), container: "run".into() }.into()),
                     ..NodeReport::default()
                 };
-                runs(&mut report, if name.contains("other") { Service { name: "other".into(), ..service(&["other"]) } } else { service(&["old"]) });
+                runs(
+                    &mut report,
+                    if name.contains("other") {
+                        Service { name: "other".into(), ..service(&["other"]) }
+                    } else {
+                        service(&["old"])
+                    },
+                );
                 if report.patches.iter().any(|patch| patch.observed == Observed::On) {
                     patched(&mut report);
                 }
@@ -81,13 +89,21 @@ fn a_pod_that_moves_keeps_its_order_and_only_its_new_agent_speaks_for_it() {
     place(&mut world, "a", "n1");
     assert_eq!([ordered(&world, "n0"), ordered(&world, "n1")], [vec![], vec!["ns/a/main"]]);
     for (node, pod) in [("n0", "n1"), ("n1", "n0")] {
-        let claim = NodeReport { incarnation: Some(Incarnation { pod: pod.into(), container: "run".into() }.into()), ..NodeReport::default() };
-        world.report(node, |report| report.instances = Some([("ns/a/main".into(), Some(claim))].into())).unwrap();
+        let claim = NodeReport {
+            incarnation: Some(Incarnation { pod: pod.into(), container: "run".into() }.into()),
+            ..NodeReport::default()
+        };
+        world
+            .report(node, |report| report.instances = Some([("ns/a/main".into(), Some(claim))].into()))
+            .unwrap();
         assert_eq!(world.fleet.view().nodes[2].state, NodeState::Silent);
     }
     assert_eq!(counts(&world, "CVE-1"), [1, 1, 0, 0]);
     run(&mut world, 10);
-    assert_eq!((world.view("fix").summary.state, counts(&world, "CVE-1")), (RolloutState::Completed, [0, 0, 2, 0]));
+    assert_eq!(
+        (world.view("fix").summary.state, counts(&world, "CVE-1")),
+        (RolloutState::Completed, [0, 0, 2, 0])
+    );
 }
 
 #[test]
@@ -112,7 +128,9 @@ fn an_image_is_protected_only_while_all_its_pods_are_known_to_be() {
     let is_protected = |world: &World| !one(world, "CVE-1").protected_images.is_empty();
     assert!(!is_protected(&world));
     run(&mut world, 10);
-    for (elsewhere, expected) in [(Err("away".into()), false), (Ok(["copy@sha256:1".into()].into()), false), (Ok([].into()), true)] {
+    for (elsewhere, expected) in
+        [(Err("away".into()), false), (Ok(["copy@sha256:1".into()].into()), false), (Ok([].into()), true)]
+    {
         world.fleet.set_cluster(elsewhere);
         assert_eq!(is_protected(&world), expected);
     }
@@ -139,7 +157,10 @@ fn a_revoked_node_stays_out_and_a_deleted_one_is_forgotten() {
 #[ignore = "a measurement, for `make bench-kubernetes`"]
 fn fifty_thousand_instances_are_replaced_ten_times() {
     let (mut world, ids) = (cluster(500), (0..40).map(|number| format!("CVE-{number}")).collect::<Vec<_>>());
-    upload(&mut world, scan_of(&["old"], &ids.iter().map(|id| (id.as_str(), "", fixable())).collect::<Vec<_>>()));
+    upload(
+        &mut world,
+        scan_of(&["old"], &ids.iter().map(|id| (id.as_str(), "", fixable())).collect::<Vec<_>>()),
+    );
     add_bundle(&mut world, &format!("f=1 program=web {}", ids.join(" ")));
     world.act("operator", proposal(Readiness::Ready("fix".into()), ["old", "", &ids.join(" "), ""])).unwrap();
     for round in 0..=10 {
@@ -156,8 +177,14 @@ fn fifty_thousand_instances_are_replaced_ten_times() {
         drop((world.fleet.take_records(), world.fleet.take_changed()));
         let (begun, view) = (Instant::now(), world.fleet.exposure(None).unwrap());
         let (time, status) = (begun.elapsed(), std::fs::read_to_string("/proc/self/status").unwrap());
-        assert!(view.vulnerabilities.len() == 40 && view.vulnerabilities.iter().all(|one| one.counts.patched == 50_000));
-        println!("round {round}: exposure {time:.2?}, {}", status.lines().find(|line| line.starts_with("VmRSS")).unwrap());
+        assert!(
+            view.vulnerabilities.len() == 40
+                && view.vulnerabilities.iter().all(|one| one.counts.patched == 50_000)
+        );
+        println!(
+            "round {round}: exposure {time:.2?}, {}",
+            status.lines().find(|line| line.starts_with("VmRSS")).unwrap()
+        );
     }
     // Its log was not kept, so it can't be replayed.
     std::mem::forget(world);

@@ -325,3 +325,26 @@ fn a_stored_scan_still_matches_its_entry_in_the_log() {
         "crates.io"
     );
 }
+
+#[test]
+fn a_patch_retires_once_the_scan_has_cleared_a_later_release() {
+    let open = [("CVE-1", "", fixable())];
+    let mut world = scanned(&open);
+    add_bundle(&mut world, "f=1 CVE-1");
+    world.act("operator", proposal(Readiness::Ready("fix".into()), ["old", "", "CVE-1", ""])).unwrap();
+    world.start("fix", "").unwrap();
+    world.run(20);
+    world.describe = |_, _, report| {
+        runs(report, service(&["later"]));
+        let finding = Finding { state: Protection::Unknown, build: "later".into(), why: None };
+        report.processes.as_mut().unwrap()[0].fixes.insert("fix".into(), finding);
+        (report.patches[0].processes, report.patches[0].other_build) = (0, Some("later".into()));
+    };
+    for (build, findings, fixed) in
+        [("old", &[][..], 0), ("later", &open, 0), ("later", &[], 2), ("later", &open, 0)]
+    {
+        upload(&mut world, scan_of(&[build], findings));
+        world.run(3);
+        assert_eq!(world.fleet.view().rollouts[0].fixed, fixed, "{build} {findings:?}");
+    }
+}

@@ -21,3 +21,15 @@ fn a_stored_log_gives_the_same_fleet_and_the_same_entries() {
     let view = replayed(&log).view();
     assert_eq!((view.rollouts[0].state, view.rollouts[0].targets), (RolloutState::RolledBack, 4));
 }
+
+#[test]
+fn stored_records_of_instances_are_read() {
+    let log: Vec<Record> = serde_json::from_str(
+        r#"[{"admitted": {"node": "n", "key": "00"}},
+            {"placed": {"node": {"name": "ns/a/main"}, "place": {"host": "n", "pod": "1", "image": "a@sha256:1"}}},
+            {"placed": {"node": {"name": "ns/b/main"}, "place": {"host": "n", "pod": "2", "image": "a@sha256:1"}}},
+            {"ended": "ns/a/main"}]"#,
+    )
+    .unwrap();
+    assert_eq!(replayed(&log).containers(), ["ns/b/main"]);
+}

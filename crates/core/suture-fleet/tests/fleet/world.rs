@@ -103,23 +103,23 @@ fn replay(fleet: &mut Fleet, log: &[Record]) {
 
 /// What a node reports once it has carried out its orders.
 pub(crate) fn obeyed(assignments: &[Assignment]) -> Vec<PatchReport> {
-let patches = assignments.iter().map(|assignment| {
-            let order = assignment.order.unwrap_or_default();
-            let observed = match order.desired {
-                Desired::On => Observed::On,
-                Desired::Dark => Observed::Dark,
-                Desired::Off | Desired::Removed => Observed::Removed,
-            };
-            PatchReport {
-                rollout: assignment.rollout.clone(),
-                processes: 1,
-                generation: order.generation,
-                observed,
-                ready: true,
-                ..PatchReport::default()
-            }
-        });
-        patches.collect()
+    let patches = assignments.iter().map(|assignment| {
+        let order = assignment.order.unwrap_or_default();
+        let observed = match order.desired {
+            Desired::On => Observed::On,
+            Desired::Dark => Observed::Dark,
+            Desired::Off | Desired::Removed => Observed::Removed,
+        };
+        PatchReport {
+            rollout: assignment.rollout.clone(),
+            processes: 1,
+            generation: order.generation,
+            observed,
+            ready: true,
+            ..PatchReport::default()
+        }
+    });
+    patches.collect()
 }
 
 /// `more` is added to the table of each key.

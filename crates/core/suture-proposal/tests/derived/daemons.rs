@@ -108,8 +108,11 @@ fn a_program_is_local_only_if_all_its_nodes_say_so() {
         ("raft", [no, ""], (true, 0)),
         ("raft", [no, no], (false, 0)),
     ] {
-        let services =
-            vec![ServiceView { service: app(Cargo, library), nodes: vec!["0".into(), "1".into()] }];
+        let services = vec![ServiceView {
+            images: [].into(),
+            service: app(Cargo, library),
+            nodes: vec!["0".into(), "1".into()],
+        }];
         let software = SoftwareView { services, ..SoftwareView::default() };
         let sources = [0, 1].map(|node| Sources {
             nodes: vec![node.to_string()],
@@ -126,7 +129,8 @@ fn a_program_is_local_only_if_all_its_nodes_say_so() {
 fn the_group_of_another_daemon_does_not_cover_a_member() {
     let targets = vec![Target { path: "/app".into(), build: "old".into(), steps: Vec::new() }];
     let update = Update { targets, ..Update::default() };
-    let services = vec![ServiceView { service: app(Cargo, "raft"), nodes: vec!["n".into()] }];
+    let services =
+        vec![ServiceView { images: [].into(), service: app(Cargo, "raft"), nodes: vec!["n".into()] }];
     let software = SoftwareView { services, ..SoftwareView::default() };
     let derive = |groups: &str| {
         let sources = [Sources {

@@ -16,7 +16,7 @@ fn the_plan_gates_each_signal_or_says_why_not() {
     let service = Service { files: vec![file], usage: [("memory".into(), 64)].into(), ..Service::default() };
     let idle = [("rejections".into(), nodes.clone())].into();
     let software = SoftwareView {
-        services: vec![ServiceView { service, nodes: nodes.clone() }],
+        services: vec![ServiceView { images: [].into(), service, nodes: nodes.clone() }],
         idle,
         unlisted: Vec::new(),
     };
@@ -64,7 +64,8 @@ fn the_second_stage_adds_a_node_in_a_small_fleet() {
     for (count, percent) in [(3, 50), (4, 50), (5, 25)] {
         let files = vec![LoadedFile { build: "old".into(), ..LoadedFile::default() }];
         let nodes = (0..count).map(|number| format!("n{number}")).collect();
-        let services = vec![ServiceView { service: Service { files, ..Service::default() }, nodes }];
+        let services =
+            vec![ServiceView { images: [].into(), service: Service { files, ..Service::default() }, nodes }];
         let software = SoftwareView { services, idle: [].into(), unlisted: Vec::new() };
         let plan = Plan::derive("web", Duration::from_mins(2), &Nodes::of(&update, &software, &[])).unwrap();
         assert_eq!(plan.lines()[1], format!("stage: {percent} % of the nodes, watched for 120s"));

@@ -180,18 +180,22 @@ impl Scenario {
     }
 
     /// Treats the nodes as pods on a few machines. What happens to a machine or its agent happens to all of its pods.
-fn add_pod_faults(&mut self, random: &mut Random) {
-if self.plan.activation.is_some() || !random.percent(15) { return; }
-let machines = random.pick(&[2, 3, self.nodes()]);
-for _ in 0..random.pick(&[1, 2, 3]) {
-let ((after, delay), lasts) = (self.moment(random), random.pick(&[8, 15, 40]) * SECOND);
-let trouble = random.pick(&[Trouble::Moved, Trouble::Vanished, Trouble::AgentDown]);
-let pods = (random.below(machines)..self.nodes()).step_by(machines).filter(|pod| self.roles[*pod] != Role::Foreign);
-self.faults.extend(pods.map(|pod| Fault { after, delay, lasts, kind: Kind::Node(pod, trouble) }));
-}
-}
+    fn add_pod_faults(&mut self, random: &mut Random) {
+        if self.plan.activation.is_some() || !random.percent(15) {
+            return;
+        }
+        let machines = random.pick(&[2, 3, self.nodes()]);
+        for _ in 0..random.pick(&[1, 2, 3]) {
+            let ((after, delay), lasts) = (self.moment(random), random.pick(&[8, 15, 40]) * SECOND);
+            let trouble = random.pick(&[Trouble::Moved, Trouble::Vanished, Trouble::AgentDown]);
+            let pods = (random.below(machines)..self.nodes())
+                .step_by(machines)
+                .filter(|pod| self.roles[*pod] != Role::Foreign);
+            self.faults.extend(pods.map(|pod| Fault { after, delay, lasts, kind: Kind::Node(pod, trouble) }));
+        }
+    }
 
-/// Only a node that its groups can spare lies.
+    /// Only a node that its groups can spare lies.
     fn may_lie(&self, liar: usize) -> bool {
         self.roles[liar] != Role::Foreign
             && self.groups.iter().all(|group| group.is_quorum(|node| node != liar))

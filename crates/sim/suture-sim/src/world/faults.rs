@@ -109,10 +109,10 @@ impl World<'_> {
             self.machines[node].assignment = None;
         }
         if begins && matches!(trouble, Trouble::Moved | Trouble::Vanished) {
-self.machines[node].agent = crate::agent::new(self.scenario, node);
-(host.finished, host.crashed) = Default::default();
-}
-if !was_connected && host.is_connected() {
+            self.machines[node].agent = crate::agent::new(self.scenario, node);
+            (host.finished, host.crashed) = Default::default();
+        }
+        if !was_connected && host.is_connected() {
             self.catch_up(node);
             self.truth.follow(node)?;
         }

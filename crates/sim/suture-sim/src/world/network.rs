@@ -26,7 +26,9 @@ impl World<'_> {
 
     fn is_linked(&self, node: usize) -> bool {
         let host = &self.truth.hosts[node];
-        !self.ongoing.contains(&Kind::Partition) && !host.has(Trouble::CutOff) && [Trouble::Retired, Trouble::Moved, Trouble::Vanished].iter().all(|trouble| !host.has(*trouble))
+        !self.ongoing.contains(&Kind::Partition)
+            && !host.has(Trouble::CutOff)
+            && [Trouble::Retired, Trouble::Moved, Trouble::Vanished].iter().all(|trouble| !host.has(*trouble))
     }
 
     #[inline]

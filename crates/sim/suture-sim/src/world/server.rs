@@ -137,7 +137,9 @@ impl World<'_> {
     }
 
     pub(super) fn introduce(&mut self, node: usize) -> Checked {
-        let input = if self.truth.hosts[node].has(Trouble::Vanished) { Input::Forget(self.scenario.name(node)) } else if self.truth.hosts[node].has(Trouble::Retired) {
+        let input = if self.truth.hosts[node].has(Trouble::Vanished) {
+            Input::Forget(self.scenario.name(node))
+        } else if self.truth.hosts[node].has(Trouble::Retired) {
             Input::Retire(self.scenario.name(node))
         } else {
             Input::Join(self.scenario.node(node))

@@ -131,6 +131,7 @@ mod tests {
             unchecked: unchecked.to_vec(),
         });
         NodeView {
+            place: None,
             node: suture_rollout::Node::default(),
             state: NodeState::Online,
             machine: None,

@@ -200,7 +200,7 @@ impl<'a> Vulnerability<'a> {
 
     /// The worst that a bundle says about a group. One that the node doesn't have, such as an attempt
     /// that was taken back, counts only for builds that no bundle of the node is about.
-    fn of_group(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
+    pub(super) fn of_group(&'a self, group: &'a ProcessGroup) -> Option<Row<'a>> {
         let counts = |row: &Row<'_>| !row.remedy.leaves_open || !self.has_fix_for(group, row.build);
         let reported = || self.remedies.iter().filter_map(|remedy| remedy.reported(group)).filter(counts);
         let others = self.remedies.iter().rev().filter(|remedy| !group.fixes.contains_key(remedy.digest));
@@ -366,10 +366,10 @@ impl Fleet {
     pub(super) fn for_each_row<'a>(
         &'a self,
         known: &'a Vulnerability<'a>,
+        machines: Vec<&'a Machine>,
         mut visit: impl FnMut(&'a Machine, Row<'a>),
     ) {
-        let machines = self.nodes.by_name.values().filter(|machine| machine.exists());
-        let (names, mut rows) = (known.names(machines.clone()), Vec::new());
+        let (names, mut rows) = (known.names(machines.iter().copied()), Vec::new());
         for machine in machines {
             if !known.remedies.iter().all(|remedy| self.is_unconcerned(machine, remedy.digest)) {
                 known.of_node(machine, machine.report(self.clock), &names, &mut rows);

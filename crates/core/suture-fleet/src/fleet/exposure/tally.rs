@@ -69,7 +69,12 @@ impl<'a> Tally<'a> {
             self.view.bundles.last().map(|digest| fleet.bundles[digest].title.clone()).unwrap_or_default();
         let is_proposed =
             bundled.remedies.iter().all(|remedy| fleet.proposed_bundles.contains(remedy.digest));
-        fleet.for_each_row(bundled, |machine, row| {
+        let machines = if is_proposed && fleet.scans.last.is_some() {
+            self.verdicts.unsettled(bundled)
+        } else {
+            fleet.nodes.by_name.values().filter(|machine| machine.exists()).collect()
+        };
+        fleet.for_each_row(bundled, machines, |machine, row| {
             if self.is_superseded(machine, &row, is_proposed) {
                 return;
             }

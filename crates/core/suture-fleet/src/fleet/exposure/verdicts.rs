@@ -49,6 +49,8 @@ pub(super) struct Verdicts<'a> {
     /// By the id of the vulnerability, and the index of the class.
     pub(super) by_id: BTreeMap<&'a str, BTreeMap<usize, Verdict<'a>>>,
     pub(super) gaps: Gaps<'a>,
+    /// The nodes whose lists of software can't be relied on.
+    doubtful: Vec<&'a Machine>,
     indexes: BTreeMap<*const ProcessGroup, usize>,
     /// The proposals for each build, the newest first.
     proposals: BTreeMap<&'a str, Vec<&'a ProposalSummary>>,
@@ -76,6 +78,26 @@ impl<'a> Verdicts<'a> {
         self.indexes.get(&ptr::from_ref(group)).copied()
     }
 
+    /// The nodes about which proposed bundles may know more than the scan, and one node of each class.
+    pub(super) fn unsettled(&self, known: &'a Vulnerability<'a>) -> Vec<&'a Machine> {
+        let mut machines = self.doubtful.clone();
+        for (index, class) in self.classes.iter().enumerate() {
+            let is_settled = self.by_id.get(known.id).is_some_and(|classes| classes.contains_key(&index))
+                || class.is_checked
+                    && known.of_group(class.members[0].1).is_none_or(|row| row.state.is_open());
+            machines.extend(
+                class
+                    .members
+                    .iter()
+                    .take(if is_settled { 1 } else { usize::MAX })
+                    .map(|(machine, _)| machine),
+            );
+        }
+        machines.sort_by_key(|machine| &machine.node.name);
+        machines.dedup_by(|one, other| ptr::eq(*one, *other));
+        machines
+    }
+
     /// The newest proposal for a vulnerability in a build.
     pub(super) fn proposal(&self, build: &str, id: &str) -> Option<&'a ProposalSummary> {
         self.proposals.get(build)?.iter().copied().find(|known| known.proposal.covers(build, id))
@@ -86,6 +108,7 @@ impl<'a> Verdicts<'a> {
         for (node, machine) in fleet.nodes.by_name.iter().filter(|(_, machine)| machine.exists()) {
             let problem = node_problem(fleet, machine);
             if let Some((reason, remedy)) = problem {
+                self.doubtful.push(machine);
                 self.gaps.add([&Gap::new(node, reason, remedy)], None, []);
             }
             let Some(list) = fleet.software.get(node) else { continue };
@@ -120,6 +143,7 @@ impl<'a> Verdicts<'a> {
                     shared,
                     [is_covered, is_fresh, is_checked],
                     applied.clone(),
+                    &group.name,
                     &group.fixes,
                     &group.builds,
                     machine.image(),
