@@ -22,6 +22,8 @@ spec:
       containers:
         - name: builder
           image: {{ include "image" (list . "suture-builder") | quote }}
+          # The runtime hides parts of /proc, and the kernel would then refuse a rehearsal its own.
+          command: [unshare, --mount-proc, suture]
           args: {{ prepend .Values.builder.args "builder" | toJson }}
           env: {{ prepend .Values.builder.env (dict "name" "DOCKER_CONFIG" "value" "/run/registry") | toJson }}
           # The sandbox of its builds makes namespaces and mounts.

@@ -15,7 +15,7 @@ use suture_host::Failure;
 use crate::exits::{ProcessExit, ProcessNews, Requests};
 use crate::inputs::Fingerprint;
 use crate::instances::Instances;
-use crate::keeper::{Common, Keeper};
+use crate::keeper::{Context, Keeper};
 use crate::messages::{Message, Query, Running};
 use crate::permit::Trust;
 use crate::problems::Problems;
@@ -41,7 +41,7 @@ struct Due {
 pub(crate) struct Driver {
     machine: Keeper,
     instances: Instances,
-    common: Rc<Common>,
+    context: Rc<Context>,
     settings_file: SettingsFile,
     settings: Settings,
     requests: Requests,
@@ -64,11 +64,11 @@ impl Driver {
         settings: Settings,
         sender: Sender<Message>,
     ) -> Result<Self, Failure> {
-        let common = Rc::new(Common::new(state, &settings, sender)?);
+        let context = Rc::new(Context::new(state, &settings, sender)?);
         Ok(Self {
-            machine: Keeper::new("", state.clone(), settings.clone(), &common)?,
-            instances: Instances::new(&settings, &common)?,
-            common,
+            machine: Keeper::new("", state.clone(), settings.clone(), &context)?,
+            instances: Instances::new(&settings, &context)?,
+            context,
             settings,
             requests: Requests::default(),
             due: Due::default(),
@@ -95,7 +95,7 @@ impl Driver {
             self.do_what_is_due();
             let own = self.due.files.min(self.due.ready).min(self.instances.wake());
             let next = self.keepers().map(|keeper| keeper.wake()).fold(own, Duration::min);
-            match receiver.recv_timeout(next.saturating_sub(self.common.now())) {
+            match receiver.recv_timeout(next.saturating_sub(self.context.now())) {
                 Ok(Message::Stop) => return self.finish(receiver),
                 Ok(message) => self.take(message),
                 Err(RecvTimeoutError::Timeout) => {}
@@ -108,7 +108,7 @@ impl Driver {
     fn finish(&mut self, receiver: &Receiver<Message>) {
         const WAIT_MAX: Duration = Duration::from_secs(30);
         notify_systemd(NotifyState::Stopping);
-        self.common.workers.borrow_mut().dismiss();
+        self.context.workers.borrow_mut().dismiss();
         let deadline = Instant::now() + WAIT_MAX;
         let mut left: usize = self.keepers().map(|keeper| keeper.agent.order_count()).sum();
         while left > 0
@@ -129,7 +129,7 @@ impl Driver {
             Message::Signals(signals) => self.requests.listen(signals),
             Message::Process(ProcessNews::Lost) => self.keepers().for_each(Keeper::miss_events),
             Message::NoEvents(why) => {
-                self.common.has_events.set(false);
+                self.context.has_events.set(false);
                 self.keepers().for_each(Keeper::miss_events);
                 let text = format!(
                     "the kernel does not report new processes ({why}): they are looked for each second"
@@ -163,7 +163,7 @@ impl Driver {
     }
 
     fn hear_signals(&mut self) {
-        for pid in self.requests.hear(self.common.now()) {
+        for pid in self.requests.hear(self.context.now()) {
             self.keepers()
                 .filter(|keeper| keeper.knows(pid))
                 .for_each(|keeper| keeper.step(Input::Interrupted(pid)));
@@ -182,7 +182,7 @@ impl Driver {
     }
 
     fn do_what_is_due(&mut self) {
-        let now = self.common.now();
+        let now = self.context.now();
         if self.due.files <= now {
             self.due.files = now + FILES_EVERY;
             notify_systemd(NotifyState::Watchdog);
@@ -194,17 +194,17 @@ impl Driver {
         self.keepers().for_each(|keeper| keeper.tick(now));
         self.instances.do_what_is_due(&mut self.machine, now);
         self.keepers().for_each(|keeper| keeper.do_what_is_due(now));
-        for bundle in self.common.discarded.take() {
+        for bundle in self.context.discarded.take() {
             if !self.keepers().any(|keeper| keeper.needs(&bundle)) {
-                assignments::discard(&self.common.state, &bundle);
+                assignments::discard(&self.context.state, &bundle);
             }
         }
-        if self.common.is_worker_due.take() || self.due.ready <= now {
+        if self.context.is_worker_due.take() || self.due.ready <= now {
             self.due.ready = now + READY_EVERY;
             let next = self
                 .keepers()
                 .find_map(|keeper| Some(keeper.directory().join(&keeper.agent.next_to_apply()?.file)));
-            let mut workers = self.common.workers.borrow_mut();
+            let mut workers = self.context.workers.borrow_mut();
             workers.dismiss();
             workers.prepare(next.map(|file| Prepare { files: vec![file], trust: Trust::of(&self.settings) }));
         }
@@ -224,14 +224,14 @@ impl Driver {
         }
         let mut problems: Vec<_> = self.problems.texts().chain(self.instances.problems()).collect();
         problems.extend(self.keepers().flat_map(|keeper| keeper.problems()));
-        problems.extend(self.common.link().iter().flat_map(|link| link.problems()));
+        problems.extend(self.context.link().iter().flat_map(|link| link.problems()));
         Running {
             status,
             source,
-            told_by_kernel: self.common.has_events.get(),
+            told_by_kernel: self.context.has_events.get(),
             unexamined: self.keepers().flat_map(|keeper| keeper.observer.unexamined()).collect(),
             problems,
-            fleet: self.common.link().map(|link| link.status()),
+            fleet: self.context.link().map(|link| link.status()),
             instances,
         }
     }

@@ -17,7 +17,7 @@ use suture_kube::{Change, Cluster, Pod};
 
 use self::instance::Instance;
 use self::owners::Origin;
-use crate::keeper::{Common, Keeper};
+use crate::keeper::{Context, Keeper};
 use crate::messages::{InstanceNews, Message};
 use crate::problems::Problems;
 
@@ -32,7 +32,7 @@ const RECOGNITIONS_MAX: usize = 2;
 pub(crate) struct Instances {
     all: BTreeMap<String, Instance>,
     settings: Settings,
-    common: Rc<Common>,
+    context: Rc<Context>,
     /// Where each process comes from, and the instance that has it.
     processes: HashMap<i32, (Origin, Option<String>)>,
     /// The namespaces whose pods are unknown, with the reason.
@@ -46,7 +46,7 @@ pub(crate) struct Instances {
 }
 
 impl Instances {
-    pub(crate) fn new(settings: &Settings, common: &Rc<Common>) -> Result<Self, Failure> {
+    pub(crate) fn new(settings: &Settings, context: &Rc<Context>) -> Result<Self, Failure> {
         let mut unknown = BTreeMap::new();
         for namespace in settings.kubernetes.iter().flat_map(|table| table.namespaces.clone()) {
             let unusable = |why: &str| {
@@ -55,11 +55,12 @@ impl Instances {
                     .help("install the agent with the Helm chart")
             };
             let node = std::env::var(NODE).map_err(|_| unusable(&format!("{NODE} doesn't name the node")))?;
-            let (cluster, agent) = (Cluster::connect().map_err(|why| unusable(&why))?, common.sender.clone());
+            let (cluster, agent) =
+                (Cluster::connect().map_err(|why| unusable(&why))?, context.sender.clone());
             unknown.insert(namespace.clone(), "the API server has not answered yet".to_owned());
             std::thread::spawn(move || {
                 let tell = |change| {
-                    drop(agent.send(Message::Instances(InstanceNews::Pods(namespace.clone(), change))))
+                    drop(agent.send(Message::Instances(InstanceNews::Pods(namespace.clone(), change))));
                 };
                 cluster.watch(Some((&namespace, &node)), &tell)
             });
@@ -67,7 +68,7 @@ impl Instances {
         Ok(Self {
             all: BTreeMap::new(),
             settings: settings.clone(),
-            common: common.clone(),
+            context: context.clone(),
             processes: HashMap::new(),
             unknown,
             desired: BTreeMap::new(),
@@ -120,12 +121,12 @@ impl Instances {
             InstanceNews::Pods(namespace, change) => self.take_pods(namespace, change),
             InstanceNews::Recognised(id, found) => {
                 if let Some(instance) = self.all.values_mut().find(|instance| instance.keeper.id == id) {
-                    instance.recognised(found, &self.settings, self.common.now());
+                    instance.recognised(found, &self.settings, self.context.now());
                 }
             }
             InstanceNews::Failed(id, why) => {
                 // The keeper must have seen the end of the process first.
-                self.sweep(machine, self.common.now());
+                self.sweep(machine, self.context.now());
                 if let Some(keeper) = self.keepers().find(|keeper| keeper.id == id) {
                     keeper.survey();
                     keeper.step(Input::Failed(why));
@@ -166,9 +167,9 @@ impl Instances {
         };
         self.remove(|instance| instance.pod().is_some_and(is_outdated));
         for container in &pod.containers {
-            let (name, common) = (pod.instance(container), self.common.clone());
+            let (name, context) = (pod.instance(container), self.context.clone());
             let Some(instance) = self.instance(&name, &pod.uid) else { continue };
-            instance.follow(&pod, container, &common);
+            instance.follow(&pod, container, &context);
             for (_, owner) in self.processes.values_mut().filter(|(origin, _)| origin.is_in(&pod, container))
             {
                 *owner = Some(name.clone());
@@ -180,7 +181,7 @@ impl Instances {
     fn instance(&mut self, name: &str, uid: &str) -> Option<&mut Instance> {
         if !self.all.contains_key(name) {
             let made = (self.all.len() < INSTANCES_MAX)
-                .then(|| Instance::new(name, uid, &self.settings, &self.common));
+                .then(|| Instance::new(name, uid, &self.settings, &self.context));
             let made = made.unwrap_or_else(|| {
                 Err(Failure::usage(format!("an agent keeps at most {INSTANCES_MAX} instances")))
             });
@@ -248,8 +249,8 @@ impl Instances {
         let busy = self.all.values().filter(|instance| instance.is_recognising).count();
         let due = self.all.values_mut().filter(|instance| instance.needs_recognition(now));
         due.take(RECOGNITIONS_MAX.saturating_sub(busy))
-            .for_each(|instance| instance.recognise(&self.settings, &self.common));
-        if !self.common.has_events.get() && self.all.values().any(|instance| instance.is_restarting(now)) {
+            .for_each(|instance| instance.recognise(&self.settings, &self.context));
+        if !self.context.has_events.get() && self.all.values().any(|instance| instance.is_restarting(now)) {
             self.sweep_due = now + SWEEP_QUICKLY;
         }
         if self.unknown.is_empty() && !std::mem::replace(&mut self.is_tidy, true) {
@@ -273,7 +274,7 @@ impl Instances {
 
     /// Of instances that have ended while no agent ran. What is left after a failure only takes space.
     fn remove_stale_state(&self) {
-        for entry in self.common.state.instances().read_dir().into_iter().flatten().flatten() {
+        for entry in self.context.state.instances().read_dir().into_iter().flatten().flatten() {
             if self.all.values().all(|instance| instance.keeper.state.0 != entry.path()) {
                 let _ = std::fs::remove_dir_all(entry.path());
             }

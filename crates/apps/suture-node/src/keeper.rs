@@ -1,6 +1,6 @@
 //! Keeps the patches of the machine, or of one instance: feeds inputs to its step machine, and executes the effects.
 
-mod common;
+mod context;
 mod ends;
 mod fleet;
 mod service;
@@ -15,7 +15,7 @@ use suture_agent::member::Event;
 use suture_agent::{Agent, Bundle, Effect, End, Input, Memory, Order, Settings};
 use suture_host::{Failure, files};
 
-pub(crate) use self::common::Common;
+pub(crate) use self::context::Context;
 use self::fleet::Fleet;
 pub(crate) use self::service::{Health, Service};
 use crate::messages::{Answer, Message, outcomes};
@@ -52,7 +52,7 @@ pub(crate) struct Keeper {
     fleet: Option<Fleet>,
     service: Option<Service>,
     settings: Settings,
-    common: Rc<Common>,
+    context: Rc<Context>,
     /// Processes to examine, and when.
     looks: Vec<(Duration, i32)>,
     /// Processes to check for newly loaded libraries, and when.
@@ -75,14 +75,14 @@ impl Keeper {
         name: &str,
         state: StateDirectory,
         settings: Settings,
-        common: &Rc<Common>,
+        context: &Rc<Context>,
     ) -> Result<Self, Failure> {
         let mut agent = Agent::new(read_memory(&state)?);
-        common.last_id.update(|id| id + 1);
+        context.last_id.update(|id| id + 1);
         let mut keeper = Self {
-            id: common.last_id.get(),
+            id: context.last_id.get(),
             name: name.to_owned(),
-            fleet: common.link().map(|link| Fleet::resume(link, &state, &mut agent)).transpose()?,
+            fleet: context.link().map(|link| Fleet::resume(link, &state, &mut agent)).transpose()?,
             agent,
             state,
             scope: None,
@@ -90,7 +90,7 @@ impl Keeper {
             survey_due: Duration::ZERO,
             service: None,
             settings: settings.clone(),
-            common: common.clone(),
+            context: context.clone(),
             looks: Vec::new(),
             library_looks: Vec::new(),
             gone: BTreeMap::new(),
@@ -101,7 +101,7 @@ impl Keeper {
             problems: Problems::default(),
         };
         keeper.configure(settings);
-        if let Some(link) = common.link() {
+        if let Some(link) = context.link() {
             keeper.step_member(Event::Trust(crate::permit::signers(
                 &Trust::of(&keeper.settings),
                 &link.fleet_id,
@@ -111,11 +111,11 @@ impl Keeper {
     }
 
     fn now(&self) -> Duration {
-        self.common.now()
+        self.context.now()
     }
 
     fn has_events(&self) -> bool {
-        self.common.has_events.get()
+        self.context.has_events.get()
     }
 
     pub(crate) fn configure(&mut self, settings: Settings) {
@@ -170,7 +170,7 @@ impl Keeper {
     pub(crate) fn save_outcome(&mut self, answer: Answer) -> bool {
         let Answer::Operated { order, results, pids } = answer else { return false };
         let input = Input::Operated { order, outcomes: outcomes(results, &pids) };
-        if self.agent.step(input, self.common.now()).contains(&Effect::Remember) {
+        if self.agent.step(input, self.context.now()).contains(&Effect::Remember) {
             self.remember();
         }
         true
@@ -184,7 +184,7 @@ impl Keeper {
                 self.step(Input::Operated { order, outcomes: outcomes(results, &pids) });
                 // A child that the target has forked meanwhile may or may not have the patch.
                 self.survey_due = Duration::ZERO;
-                self.common.is_worker_due.set(true);
+                self.context.is_worker_due.set(true);
             }
             Answer::Member(event) => self.step_member(*event),
             Answer::Audited(audit) => self.take_audit(audit),
@@ -299,7 +299,7 @@ impl Keeper {
     }
 
     pub(crate) fn directory(&self) -> PathBuf {
-        catalog::directory(&self.settings, &self.common.state)
+        catalog::directory(&self.settings, &self.context.state)
     }
 
     fn look(&mut self, pids: &[i32]) {
@@ -390,7 +390,7 @@ impl Keeper {
         answer: impl FnOnce(Result<T, String>) -> Answer + Send + 'static,
     ) {
         let id = self.id;
-        self.common.work_on(request, &self.settings, move |result| Message::Keeper(id, answer(result)));
+        self.context.work_on(request, &self.settings, move |result| Message::Keeper(id, answer(result)));
     }
 
     pub(crate) fn problems(&self) -> Vec<String> {

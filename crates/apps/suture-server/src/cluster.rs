@@ -65,17 +65,23 @@ pub(crate) fn follow(
             tracing::warn!(error, "a pod's event or readiness gate was not written");
         }
     });
-    let (pods, changed, vacant, has_news) = Default::default();
+    let (pods, none, vacant, has_news) = Default::default();
     let problem = Some("the API server has not answered yet".to_owned());
     let (mut mirror, mut gates) =
-        (Mirror { settings, pods, problem, changed, vacant, has_news }, Gates::default());
+        (Mirror { settings, pods, problem, changed: none, vacant, has_news }, Gates::default());
     loop {
         std::thread::sleep(ROUND);
-        changes.try_iter().for_each(|change| mirror.take(change));
+        for change in changes.try_iter() {
+            mirror.take(change);
+        }
         if let Some(notices) = mirror.tell(engine) {
-            let gated = mirror.pods.values().filter(|pod| pod.gate.is_some());
-            let alarms =
-                gates.keep(engine, gated.filter(|pod| mirror.is_chosen(pod)), settings.gate_timeout, &writes);
+            let waiting = mirror.pods.values().filter(|pod| pod.gate.is_some());
+            let alarms = gates.keep(
+                engine,
+                waiting.filter(|pod| mirror.is_chosen(pod)),
+                settings.gate_timeout,
+                &writes,
+            );
             notices.into_iter().chain(alarms).for_each(|notice| mirror.note(notice, &writes));
         }
     }
@@ -96,7 +102,9 @@ impl Mirror<'_> {
             }
             Change::One(pod) => self.replace(*pod),
             Change::All(pods) => {
-                std::mem::take(&mut self.pods).into_values().for_each(|pod| self.vacate(&pod));
+                for pod in std::mem::take(&mut self.pods).into_values() {
+                    self.vacate(&pod);
+                }
                 for pod in pods {
                     self.replace(pod);
                 }

@@ -270,7 +270,7 @@ impl State {
                 self.seat(node, None)?;
             }
             Event::Forgotten(node) => {
-                self.free_slots.push(self.members.remove(node).filter(|member| member.retired)?.slot)
+                self.free_slots.push(self.members.remove(node).filter(|member| member.retired)?.slot);
             }
             Event::Replaced(node) => {
                 self.end_lapse(node)?;
@@ -392,7 +392,7 @@ impl State {
                 for (alarm, (_, text)) in std::mem::take(&mut self.alarms) {
                     match alarm {
                         Alarm::Harm(node) if let Some(member) = self.members.get_mut(&node) => {
-                            member.acknowledged = Some(text)
+                            member.acknowledged = Some(text);
                         }
                         Alarm::Gate(gate) => _ = self.acknowledged_gates.insert(gate),
                         _ => {}

@@ -47,7 +47,7 @@ pub(super) fn require_absent(checkpoint: &Path, state: &[PathBuf]) -> Attempt<()
 }
 
 /// Finds files by their name. A directory must also have the same parents, as far as the checkpoint
-/// has them, because names such as `wal` are common.
+/// has them, because names such as `wal` are context.
 fn copies<'a>(checkpoint: &Path, state: &'a [PathBuf]) -> Attempt<Vec<(PathBuf, &'a Path)>> {
     if !state.is_empty() && (checkpoint.is_symlink() || is_archive(checkpoint)) {
         let why = "it is an archive or a link, and may hold voting state; have the command write a directory";

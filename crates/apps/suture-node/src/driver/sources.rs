@@ -69,12 +69,12 @@ impl Driver {
     /// Has a worker read and authorize the bundles.
     fn catalog(&mut self, files: Vec<PathBuf>) {
         let trust = Trust::of(&self.settings);
-        if let Some(signers) = self.common.link().map(|link| permit::signers(&trust, &link.fleet_id)) {
+        if let Some(signers) = self.context.link().map(|link| permit::signers(&trust, &link.fleet_id)) {
             self.keepers().for_each(|keeper| keeper.step_member(Event::Trust(signers.clone())));
         }
         self.is_cataloging = true;
         self.checking.append(&mut self.arrived);
-        self.common.work_on(&Request::Catalog(Prepare { files, trust }), &self.settings, Message::Cataloged);
+        self.context.work_on(&Request::Catalog(Prepare { files, trust }), &self.settings, Message::Cataloged);
     }
 
     pub(super) fn take_news(&mut self, news: News) {
@@ -102,13 +102,13 @@ impl Driver {
         command.arg("fetch").arg(url).arg("--root").arg(root);
         command
             .arg("--datastore")
-            .arg(self.common.state.datastore())
+            .arg(self.context.state.datastore())
             .arg("--out")
-            .arg(self.common.state.fetched());
+            .arg(self.context.state.fetched());
         for identity in identities {
             command.arg("--identity").arg(identity);
         }
-        let agent = self.common.sender.clone();
+        let agent = self.context.sender.clone();
         std::thread::spawn(move || {
             let fetched = succeed(&mut command, FETCH_TIMEOUT, Leftovers::Kill);
             let _ = agent
@@ -134,7 +134,7 @@ impl Driver {
                 self.due.ready = Duration::ZERO;
             }
             Err(why) => {
-                self.due.rules = self.common.now() + RULES_RETRY;
+                self.due.rules = self.context.now() + RULES_RETRY;
                 self.problems.set("catalog", Some(format!("the bundles can't be verified: {why}")));
             }
         }

@@ -12,7 +12,7 @@ use suture_trust::Digest;
 
 use super::owners::{Origin, lasting};
 use crate::StateDirectory;
-use crate::keeper::{Common, Health, Keeper, Service};
+use crate::keeper::{Context, Health, Keeper, Service};
 use crate::messages::{InstanceNews, Message};
 use crate::recognition::Recognised;
 use crate::worker::Request;
@@ -45,14 +45,14 @@ impl Instance {
         name: &str,
         uid: &str,
         settings: &Settings,
-        common: &Rc<Common>,
+        context: &Rc<Context>,
     ) -> Result<Self, Failure> {
         let key = Digest::of(format!("{name} {uid}").as_bytes()).to_string();
-        let state = StateDirectory(common.state.instances().join(&key[..32]));
+        let state = StateDirectory(context.state.instances().join(&key[..32]));
         let found =
             std::fs::read(state.0.join(RECOGNISED)).ok().and_then(|json| serde_json::from_slice(&json).ok());
         let mut keeper =
-            Keeper::new(name, state, settings.of_instance(&InstanceRule::default(), None), common)?;
+            Keeper::new(name, state, settings.of_instance(&InstanceRule::default(), None), context)?;
         keeper.scope = Some(BTreeSet::new());
         keeper
             .set_service(Service { absence: Some("it has just appeared".to_owned()), ..Service::default() });
@@ -62,8 +62,8 @@ impl Instance {
             container,
             pids,
             names,
-            begun: common.now(),
-            changed: common.now(),
+            begun: context.now(),
+            changed: context.now(),
             found,
             recognition_due,
             is_recognising: false,
@@ -99,7 +99,7 @@ impl Instance {
     }
 
     /// Takes a new status of its pod. A deletion, a drain and a new image are no failures.
-    pub(super) fn follow(&mut self, pod: &Rc<Pod>, container: &Container, common: &Common) {
+    pub(super) fn follow(&mut self, pod: &Rc<Pod>, container: &Container, context: &Context) {
         let Some((_, earlier)) = self.container.replace((pod.clone(), container.clone())) else { return };
         if container.is_ready && !earlier.is_ready && self.recognition_due.is_some() {
             self.recognition_due = Some(Duration::ZERO);
@@ -107,7 +107,7 @@ impl Instance {
         let is_new = |end: &Termination| earlier.ended.as_ref().is_none_or(|last| last.id != end.id);
         if let Some(end) = container.ended.clone().filter(|end| is_new(end) && !pod.is_leaving) {
             let (id, pod, container, agent) =
-                (self.keeper.id, Pod::clone(pod), container.clone(), common.sender.clone());
+                (self.keeper.id, Pod::clone(pod), container.clone(), context.sender.clone());
             std::thread::spawn(move || {
                 let stopped = Cluster::connect().and_then(|cluster| cluster.why_stopped(&pod, &container));
                 failure(&end, stopped)
@@ -205,10 +205,10 @@ impl Instance {
             && self.found.as_ref().is_none_or(|found| !found.is_member)
     }
 
-    pub(super) fn recognise(&mut self, settings: &Settings, common: &Common) {
+    pub(super) fn recognise(&mut self, settings: &Settings, context: &Context) {
         let id = self.keeper.id;
         (self.is_recognising, self.recognition_due) = (true, None);
-        common.work_on(&Request::Recognise(self.pids.clone()), settings, move |found| {
+        context.work_on(&Request::Recognise(self.pids.clone()), settings, move |found| {
             Message::Instances(InstanceNews::Recognised(id, found.unwrap_or_else(Recognised::doubtful)))
         });
     }

@@ -56,7 +56,7 @@ impl Keeper {
     pub(crate) fn step_member(&mut self, event: Event) {
         let Some(fleet) = &mut self.fleet else { return };
         fleet.is_published = false;
-        let now = self.common.now();
+        let now = self.context.now();
         let tasks = fleet.member.step(&mut self.agent, event, now);
         self.tick_due = self.agent.wake(now).into_iter().chain(fleet.member.wake(now)).min();
         for task in tasks {
@@ -86,7 +86,7 @@ impl Keeper {
                         Answer::Member(Box::new(Event::Updated(bundle, result.unwrap_or_else(failed))))
                     });
                 }
-                Task::Discard(bundle) => self.common.discarded.borrow_mut().push(bundle),
+                Task::Discard(bundle) => self.context.discarded.borrow_mut().push(bundle),
                 Task::Discover(ticket, group) => self.ask_service(
                     move || groups::discover(&group),
                     move |seen| Answer::Member(Box::new(Event::Discovered(ticket, seen))),
@@ -147,12 +147,12 @@ impl Keeper {
 
     /// Removes all traces of an instance that has ended. What is left after a failure only takes space.
     pub(crate) fn end(self) {
-        let Some((fleet, (link, inventory))) = self.fleet.as_ref().zip(self.common.fleet.as_ref()) else {
+        let Some((fleet, (link, inventory))) = self.fleet.as_ref().zip(self.context.fleet.as_ref()) else {
             return;
         };
         link.withdraw(&self.name);
         inventory.ask(self.id, None);
-        self.common
+        self.context
             .discarded
             .borrow_mut()
             .extend(fleet.member.assignments().bundles().map(|(bundle, _)| bundle.to_owned()));
@@ -176,7 +176,7 @@ impl Keeper {
         let Some(fleet) = self.fleet.as_mut().filter(|fleet| !fleet.is_published) else { return };
         fleet.is_published = true;
         fleet.audit.take_if(|audit| Some(&audit.id) != fleet.audit_due.as_ref());
-        let directory = catalog::directory(&self.settings, &self.common.state);
+        let directory = catalog::directory(&self.settings, &self.context.state);
         let bundles =
             fleet.member.assignments().bundles().filter_map(|(digest, _)| self.agent.bundle(digest));
         let service = self.service.as_ref();
@@ -191,7 +191,7 @@ impl Keeper {
             pids: self.agent.own_processes(),
             timeout: self.settings.worker_timeout,
         };
-        self.common.fleet.as_ref().inspect(|(_, inventory)| inventory.ask(self.id, Some(question)));
+        self.context.fleet.as_ref().inspect(|(_, inventory)| inventory.ask(self.id, Some(question)));
         let processes = fleet.member.processes(&self.agent);
         // Without its pod's health, a report could pass a soak. Only a rollback needs it then.
         let is_returning = || fleet.member.assignments().is_returning();
@@ -212,7 +212,7 @@ impl Keeper {
             consensus: self.settings.consensus(),
             audit: fleet.audit.clone(),
             files: fleet.member.assignments().files(),
-            pids: self.agent.service_processes(self.common.now()),
+            pids: self.agent.service_processes(self.context.now()),
             signals: self.settings.signals.clone(),
             lists_software: self.settings.list_software
                 && (service.is_some() || self.settings.kubernetes.is_none()),
@@ -230,7 +230,7 @@ impl Keeper {
         let failed = |why| MemoryAudit { unchecked: vec![why], ..MemoryAudit::default() };
         let request = observe::covered(&self.settings.patches, self.scope.as_ref()).and_then(|pids| {
             let bundles = catalog::files(&self.directory(), &self.settings)?;
-            Ok(Request::Audit { bundles, withdrawn: assignments::withdrawn(&self.common.state), pids })
+            Ok(Request::Audit { bundles, withdrawn: assignments::withdrawn(&self.context.state), pids })
         });
         match request {
             Ok(request) => self.work_on(&request, move |result| {

@@ -63,7 +63,7 @@ impl Keeper {
         answer: impl FnOnce(Result<T, String>) -> Answer + Send + 'static,
     ) {
         let (id, main) = (self.id, self.service.as_ref().map(|service| service.pids.first().copied()));
-        self.common.in_thread(move || {
+        self.context.in_thread(move || {
             let result = match main {
                 None => job(),
                 Some(None) => Err("the service doesn't run".to_owned()),
@@ -92,7 +92,7 @@ impl Keeper {
             Health::Unready => Err("the container is not ready".to_owned()),
             _ => return self.waiting_checks.push((bundle, check)),
         };
-        let _ = self.common.sender.send(Message::Keeper(self.id, Answer::Checked { bundle, check, answer }));
+        let _ = self.context.sender.send(Message::Keeper(self.id, Answer::Checked { bundle, check, answer }));
     }
 
     /// Notes a change that the checks must follow.

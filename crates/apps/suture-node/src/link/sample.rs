@@ -57,7 +57,7 @@ pub(super) fn keep(link: &Link) {
             let deadline = sampler.as_mut().ok().filter(|_| !setup.restarts.1).map(Sampler::begin);
             (key, setup, pids, sampler, deadline)
         };
-        let (mut samples, mut problems) = (Vec::new(), Vec::new());
+        let (mut readings, mut problems) = (Vec::new(), Vec::new());
         for (key, setup, pids, mut sampler, deadline) in wanted.into_iter().map(begin).collect::<Vec<_>>() {
             let (name, _): &(String, u64) = &key;
             let named = |why: &String| if name.is_empty() { why.clone() } else { format!("{name}: {why}") };
@@ -65,14 +65,14 @@ pub(super) fn keep(link: &Link) {
             if let (Ok(sampler), Some(deadline)) = (&mut sampler, deadline) {
                 let (signals, missing) = sampler.collect(Vec::as_slice(&pids), deadline);
                 problems.extend(missing.iter().map(named));
-                samples.extend(
+                readings.extend(
                     (name.is_empty() || !signals.is_empty()).then(|| (name.clone(), setup.restarts, signals)),
                 );
             }
             samplers.insert(key, (setup, sampler));
         }
         link.change(|shared| {
-            for (name, restarts, signals) in samples {
+            for (name, restarts, signals) in readings {
                 if let Some(unit) =
                     shared.units.get_mut(&name).filter(|unit| unit.outbox.restarts == restarts)
                 {

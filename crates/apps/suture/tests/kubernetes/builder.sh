@@ -5,14 +5,14 @@ begin 1
 publish_store
 cp -rL "$(go env GOROOT)" toolchain
 mkdir -p tools/{usr,opt,tmp,root,etc,var/tmp} && ln -s usr/{bin,sbin,lib,lib64} tools && ln image/usr/bin/suture tools/opt
-cp -a /etc/{alternatives,passwd,group,os-release} tools/etc
+cp -a /etc/{alternatives,passwd,group,os-release} tools/etc && cp --parents /etc/ssl/certs/ca-certificates.crt tools
 cluster image suture-builder:test tools /opt/suture > /dev/null
 cat > builder.yaml << END
 builder:
   enabled: true
   args: [--advisories, $WORK/advisories, --soak, 1s, --every, 5s]
   env:
-    - { name: PATH, value: "$WORK/toolchain/bin:/usr/bin:/usr/sbin" }
+    - { name: PATH, value: "$WORK/toolchain/bin:/opt:/usr/bin:/usr/sbin" }
     - { name: GOPROXY, value: "$GOPROXY" }
     - { name: GOSUMDB, value: "off" }
     - { name: SUTURE_PLAIN_REGISTRIES, value: "$REGISTRY" }
@@ -21,7 +21,7 @@ builder:
 END
 kubectl run store --image "$REGISTRY/store:old" > /dev/null
 install_suture --values builder.yaml
-PATIENCE=600 await holds 'tostring | contains("waits for a reviewer")' exposure
+PATIENCE=600 await holds 'tostring | test("waits for a reviewer|has no live patch")' exposure
 approve
 await says store new
 await is store-answer-1.0.1 completed

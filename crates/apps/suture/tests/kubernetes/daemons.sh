@@ -28,7 +28,9 @@ cluster in node-1 suture agent --check --settings "$WORK/plain.toml" > /dev/null
 say 'a paused container'
 id=$(kubectl get pod nats-0 -o 'jsonpath={.status.containerStatuses[0].containerID}')
 cluster in node-1 ctr -n k8s.io task pause "${id##*/}"
-[[ $(in_agent doctor "$(cluster in node-1 pgrep -f 'nats-server --name=nats-0')") = *frozen* ]]
+diagnosis=$(in_agent doctor "$(cluster in node-1 pgrep -f 'nats-server --name=nats-0')")
+cluster in node-1 ctr -n k8s.io task resume "${id##*/}"
+[[ $diagnosis = *frozen* ]]
 kubectl delete statefulset etcd nats --wait=false > /dev/null
 
 say 'a container whose memory is full'

@@ -146,9 +146,9 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                 takers
                     .push((causes.iter().map(|cause| (*cause, method)).collect::<Vec<_>>(), callers.clone()));
                 if causes.iter().any(|cause| passes_verdict(*cause, method)) {
-                    let takes =
+                    let uses_it =
                         |caller: &&Id<'_>| passes_verdict(method, **caller) || may_store(program, **caller);
-                    unbounded.extend(callers.iter().filter(takes).copied());
+                    unbounded.extend(callers.iter().filter(uses_it).copied());
                 }
                 for caller in callers.into_iter().filter(|caller| is_followed || unbounded.contains(caller)) {
                     next[usize::from(changes_values)].insert(caller);

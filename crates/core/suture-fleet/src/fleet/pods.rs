@@ -158,12 +158,12 @@ impl Fleet {
             let has_worked = before.is_some_and(|before| before.generation != patch.generation);
             match &patch.error {
                 _ if patch.fixed && before.is_none_or(|before| !before.fixed) => {
-                    tell("PatchRetired", "the image has the fix", false)
+                    tell("PatchRetired", "the image has the fix", false);
                 }
                 _ if patch.fixed => {}
                 _ if is_on && !was_on => tell("Patched", "the patch is on", false),
                 _ if was_on && !is_on && (has_worked || patch.harm.is_some()) => {
-                    tell("PatchReverted", "the patch is off", false)
+                    tell("PatchReverted", "the patch is off", false);
                 }
                 Some(why) if has_worked && !is_on => tell("PatchPending", why, true),
                 _ => {}

@@ -17,7 +17,7 @@ use crate::worker::Request;
 use crate::workers::Workers;
 use crate::{StateDirectory, assignments};
 
-pub(crate) struct Common {
+pub(crate) struct Context {
     pub(crate) state: StateDirectory,
     pub(crate) sender: Sender<Message>,
     pub(crate) workers: RefCell<Workers>,
@@ -32,7 +32,7 @@ pub(crate) struct Common {
     begun: Instant,
 }
 
-impl Common {
+impl Context {
     /// Sending a message fails only if the event loop has ended.
     pub(crate) fn new(
         state: &StateDirectory,
@@ -46,7 +46,7 @@ impl Common {
             fleet = Some((
                 Link::start(server, state, move |new| drop(news.send(Message::Link(new))))?,
                 Inventory::start(move |id, found| {
-                    drop(lists.send(Message::Keeper(id, Answer::Member(Box::new(Event::Inventory(found))))))
+                    drop(lists.send(Message::Keeper(id, Answer::Member(Box::new(Event::Inventory(found))))));
                 }),
             ));
         }
