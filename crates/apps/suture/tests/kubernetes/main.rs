@@ -37,6 +37,11 @@ mod in_a_cluster {
     }
 
     #[test]
+    fn deep_images() {
+        run("images");
+    }
+
+    #[test]
     fn deep_outages() {
         run("outages");
     }

@@ -8,7 +8,7 @@ use suture_fleet_api::ErrorKind::{Conflict, Unauthenticated};
 use suture_fleet_api::exposure::VulnerabilityView;
 use suture_fleet_api::node::{NodeReport, Peer};
 use suture_fleet_api::record::Record;
-use suture_rollout::{Node, Observed, Phase};
+use suture_rollout::{Desired, Node, Observed, Phase};
 
 use super::Fleet;
 use crate::limits::{check_name, line, require};
@@ -156,6 +156,10 @@ impl Fleet {
                 patch.observed == Observed::On,
             );
             let has_worked = before.is_some_and(|before| before.generation != patch.generation);
+            let member =
+                self.rollouts.iter().find(|own| own.name == patch.rollout).and_then(|own| own.assigned(name));
+            let is_awaited =
+                patch.harm.is_none() && member.is_some_and(|member| member.order.desired == Desired::On);
             match &patch.error {
                 _ if patch.fixed && before.is_none_or(|before| !before.fixed) => {
                     tell("PatchRetired", "the image has the fix", false);
@@ -165,7 +169,7 @@ impl Fleet {
                 _ if was_on && !is_on && (has_worked || patch.harm.is_some()) => {
                     tell("PatchReverted", "the patch is off", false);
                 }
-                Some(why) if has_worked && !is_on => tell("PatchPending", why, true),
+                Some(why) if has_worked && !is_on && is_awaited => tell("PatchPending", why, true),
                 _ => {}
             }
         }
