@@ -143,6 +143,7 @@ export type NodeView = Node & {
   machine?: string | null;
   member_of?: Array<string>;
   patches: Array<string>;
+  place?: Place | null;
   state: NodeState;
   version?: string | null;
 };
@@ -150,6 +151,12 @@ export type NodeView = Node & {
 export type Observed = "on" | "dark" | "off" | "removed" | "partial";
 
 export type PatchEvidence = "not-protected" | "applied" | "verified";
+
+export type Place = {
+  host?: string;
+  image?: string;
+  pod?: string;
+};
 
 export type Point = {
   at: string;
@@ -315,6 +322,7 @@ export type VulnerabilityView = Counts & {
   next?: Array<string>;
   not_affected?: Record<string, number>;
   processes: Array<ProcessView>;
+  protected_images?: Array<string>;
   rollouts: Array<string>;
   severity?: string;
   title: string;

@@ -108,14 +108,17 @@ fn a_node_with_more_containers_than_members_is_not_ready() {
     for (settings, networks, is_ready) in [
         (ETCD, [1, 2], false),
         (ETCD, [1, 1], true),
+        // The second is unknown.
+        (ETCD, [1, 0], false),
         (&both, [1, 2], true),
         (&no_member, [1, 2], true),
         ("", [1, 2], true),
     ] {
         let mut node = Node::new(settings);
+        node.processes.clear();
         for (pid, network) in (7..).zip(networks) {
             node.start(pid, "web", "old");
-            node.processes.get_mut(&pid).unwrap().origin.network = Some(network);
+            node.processes.get_mut(&pid).unwrap().origin.network = (network > 0).then_some(network);
         }
         node.restart();
         node.order(&[("a", 1, On)]);

@@ -110,7 +110,7 @@ impl World<'_> {
         }
         if begins && matches!(trouble, Trouble::Moved | Trouble::Vanished) {
             self.machines[node].agent = crate::agent::new(self.scenario, node);
-            (host.finished, host.crashed) = Default::default();
+            host.crashed = None;
         }
         if !was_connected && host.is_connected() {
             self.catch_up(node);

@@ -229,10 +229,12 @@ impl<'a> Vulnerability<'a> {
     }
 
     /// Whether a process that nobody has compared with the bundles may run another build of what they patch.
-    fn may_concern(&self, group: &ProcessGroup, names: &BTreeSet<&str>) -> bool {
+    fn may_concern(&self, machine: &Machine, group: &ProcessGroup, names: &BTreeSet<&str>) -> bool {
         let mut parts = self.remedies.iter().flat_map(|remedy| remedy.parts);
+        // Most pods of a cluster have one static program, and load no library.
+        let may_load = !machine.is_found() || group.builds.len() != 1;
         names.contains(group.name.as_str())
-            || parts.any(|part| part.program.is_none() && group.builds.len() != 1 || runs(group, part))
+            || parts.any(|part| part.program.is_none() && may_load || runs(group, part))
     }
 
     /// Whether a node compares a group with a bundle. One for another program doesn't count.
@@ -261,7 +263,7 @@ impl<'a> Vulnerability<'a> {
             rollouts.any(|own| !own.members().contains_key(node) && machine.node.has(&own.plan().labels));
         let suspected = |group| {
             self.remedies.last().filter(|_| {
-                (is_unplanned || is_late) && !machine.is_found() || self.may_concern(group, names)
+                (is_unplanned || is_late) && !machine.is_found() || self.may_concern(machine, group, names)
             })
         };
         let Some(report) = report.filter(|_| machine.cloned.is_none()) else {
