@@ -49,6 +49,8 @@ spec:
           args: [agent]
           env:
             - { name: SUTURE_NODE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            # Otherwise glibc keeps freed memory for each thread.
+            - { name: MALLOC_ARENA_MAX, value: "1" }
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

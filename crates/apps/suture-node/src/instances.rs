@@ -5,7 +5,7 @@
 mod instance;
 mod owners;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ const NODE: &str = "SUTURE_NODE";
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 /// The same while a patched container is about to start again, and the kernel won't tell.
 const SWEEP_QUICKLY: Duration = Duration::from_millis(100);
+/// How long a list of all processes serves in Kubernetes while none starts. The kubelet reports the end of a container.
+const LIST_LIFE: Duration = Duration::from_secs(10);
 /// How many services are being recognised at once.
 const RECOGNITIONS_MAX: usize = 2;
 
@@ -34,11 +36,13 @@ pub(crate) struct Instances {
     settings: Settings,
     context: Rc<Context>,
     /// Where each process comes from, and the instance that has it.
-    processes: HashMap<i32, (Origin, Option<String>)>,
+    processes: BTreeMap<i32, (Origin, Option<String>)>,
     /// The namespaces whose pods are unknown, with the reason.
     unknown: BTreeMap<String, String>,
     desired: BTreeMap<String, DesiredState>,
     sweep_due: Duration,
+    /// When all processes were last listed, and the last id that the kernel had given out.
+    listed: Option<(Duration, i32)>,
     /// Whether processes or pods have changed since the instances were told.
     has_changed: bool,
     is_tidy: bool,
@@ -69,10 +73,11 @@ impl Instances {
             all: BTreeMap::new(),
             settings: settings.clone(),
             context: context.clone(),
-            processes: HashMap::new(),
+            processes: BTreeMap::new(),
             unknown,
             desired: BTreeMap::new(),
             sweep_due: Duration::ZERO,
+            listed: None,
             has_changed: true,
             is_tidy: false,
             problems: Problems::default(),
@@ -94,6 +99,7 @@ impl Instances {
     pub(crate) fn configure(&mut self, settings: &Settings) {
         (self.settings, self.sweep_due) = (settings.clone(), Duration::ZERO);
         self.processes.clear();
+        self.listed = None;
         self.all.values_mut().for_each(|instance| instance.configure(settings));
     }
 
@@ -117,6 +123,7 @@ impl Instances {
     }
 
     pub(crate) fn take(&mut self, news: InstanceNews, machine: &mut Keeper) {
+        self.listed = None;
         match news {
             InstanceNews::Pods(namespace, change) => self.take_pods(namespace, change),
             InstanceNews::Recognised(id, found) => {
@@ -198,6 +205,7 @@ impl Instances {
     fn remove(&mut self, is_gone: impl Fn(&Instance) -> bool) {
         for (name, instance) in self.all.extract_if(.., |_, instance| is_gone(instance)) {
             self.processes.retain(|_, (_, owner)| owner.as_ref() != Some(&name));
+            self.listed = None;
             instance.keeper.end();
         }
     }
@@ -230,11 +238,20 @@ impl Instances {
         }
     }
 
+    /// All processes, ascending. To list them, the kernel visits each thread of the machine.
+    fn running(&mut self, now: Duration) -> Result<Vec<i32>, Failure> {
+        let last = suture_os::process::last_id().filter(|_| self.settings.kubernetes.is_some());
+        if self.listed.is_some_and(|(at, id)| last == Some(id) && now < at + LIST_LIFE) {
+            return Ok(self.processes.keys().copied().collect());
+        }
+        processes::all().inspect(|_| self.listed = last.map(|id| (now, id)))
+    }
+
     fn sweep(&mut self, machine: &mut Keeper, now: Duration) {
         self.sweep_due = now + SWEEP_EVERY;
-        let Ok(running) = processes::all() else { return };
+        let Ok(running) = self.running(now) else { return };
         self.has_changed |=
-            self.processes.extract_if(|pid, _| running.binary_search(pid).is_err()).count() > 0;
+            self.processes.extract_if(.., |pid, _| running.binary_search(pid).is_err()).count() > 0;
         let mut begun = BTreeSet::new();
         for pid in running {
             if self.processes.get_mut(&pid).is_none_or(|(origin, _)| origin.is_outdated()) {

@@ -57,6 +57,8 @@ impl Inventory {
 
 fn run(questions: &Receiver<(u64, Option<Question>)>, tell: &dyn Fn(u64, Vec<Inspected>)) {
     let mut all = BTreeMap::<u64, (Clerk, Question, Instant)>::new();
+    // Instances at rest share their rounds, so that the thread seldom wakes.
+    let mut rest_until = Instant::now();
     loop {
         let now = Instant::now();
         let left = all.values().map(|(.., due)| due.saturating_duration_since(now)).min();
@@ -85,7 +87,10 @@ fn run(questions: &Receiver<(u64, Option<Question>)>, tell: &dyn Fn(u64, Vec<Ins
                 clerk.told.clone_from(&found);
                 tell(*id, found);
             }
-            *due = Instant::now() + if is_at_rest { BUILDS_LIFE / 2 } else { EVERY };
+            if rest_until <= Instant::now() {
+                rest_until = Instant::now() + BUILDS_LIFE / 2;
+            }
+            *due = if is_at_rest { rest_until } else { Instant::now() + EVERY };
         }
     }
 }
@@ -167,12 +172,12 @@ fn examine(pid: i32, earlier: Option<Examined>) -> Option<Examined> {
     let (stamp, now) = (observe::exec_stamp(pid), Instant::now());
     let same = earlier.filter(|earlier| earlier.stamp == stamp);
     // A program that has just started may have yet to load its libraries.
-    let until = if same.is_some() { now + BUILDS_LIFE } else { now };
+    let until = if same.is_some() { now + BUILDS_LIFE.saturating_sub(GAP) } else { now };
     if let Some(same) = same.filter(|same| now < same.until && !same.builds.is_empty()) {
         return Some(same);
     }
-    let builds = match engine().examine(pid) {
-        Ok(target) => target.builds().collect(),
+    let builds = match engine().builds(pid) {
+        Ok(builds) => builds,
         Err(why) if why.is_gone() => return None,
         Err(_) => suture_os::process::runs_a_program(pid).then(Vec::new)?,
     };

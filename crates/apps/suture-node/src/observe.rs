@@ -252,7 +252,7 @@ fn mapped_files(pid: i32) -> Vec<((String, String), String)> {
 
 /// A value that `exec` changes: the auxiliary vector has the addresses of program and stack.
 pub(crate) fn exec_stamp(pid: i32) -> Vec<u8> {
-    std::fs::read(format!("/proc/{pid}/auxv")).unwrap_or_default()
+    suture_os::process::read_record(&format!("/proc/{pid}/auxv")).unwrap_or_default()
 }
 
 fn file_key(pid: i32) -> Option<FileKey> {

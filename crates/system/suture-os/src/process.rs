@@ -1,7 +1,7 @@
 //! Plain facts about processes, from `/proc`. PIDs are those of this PID namespace.
 
 use std::fs;
-use std::io;
+use std::io::{self, Read as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ impl Stat {
     }
 
     fn read(path: &str) -> io::Result<Self> {
-        Self::parse(&String::from_utf8_lossy(&fs::read(path)?))
+        Self::parse(&String::from_utf8_lossy(&read_record(path)?))
     }
 
     /// Parses the text of the file.
@@ -53,7 +53,8 @@ impl Stat {
     fn fields(text: &str) -> Option<Self> {
         // The name, in parentheses, may hold anything.
         let (before, rest) = text.rsplit_once(')')?;
-        let fields: Vec<&str> = rest.split_whitespace().collect();
+        let mut words = rest.split_ascii_whitespace();
+        let fields: [&str; 26] = std::array::from_fn(|_| words.next().unwrap_or_default());
         // Numbered as in proc(5).
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
         Some(Self {
@@ -69,6 +70,22 @@ impl Stat {
             start_stack: field(28)?,
         })
     }
+}
+
+/// Reads a short file that the kernel writes in one piece, such as `stat` or `auxv`. `fs::read` takes seven calls for it.
+pub fn read_record(path: &str) -> io::Result<Vec<u8>> {
+    let (mut file, mut buffer) = (fs::File::open(path)?, [0; 1024]);
+    let length = file.read(&mut buffer)?;
+    let mut record = buffer[..length].to_vec();
+    if length == buffer.len() {
+        file.read_to_end(&mut record)?;
+    }
+    Ok(record)
+}
+
+/// The id of the process or thread that was started last, if the kernel tells.
+pub fn last_id() -> Option<i32> {
+    str::from_utf8(&read_record("/proc/sys/kernel/ns_last_pid").ok()?).ok()?.trim().parse().ok()
 }
 
 /// The user as whom this process acts.
@@ -87,7 +104,7 @@ pub fn all() -> io::Result<Vec<i32>> {
 
 /// The name of a process; `?` if it is gone.
 pub fn name(pid: i32) -> String {
-    let name = fs::read(format!("/proc/{pid}/comm")).unwrap_or_else(|_| b"?".into());
+    let name = read_record(&format!("/proc/{pid}/comm")).unwrap_or_else(|_| b"?".into());
     String::from_utf8_lossy(&name).trim_end().to_owned()
 }
 

@@ -65,6 +65,9 @@ fn main_processes(all: &All) -> impl Iterator<Item = &Identity> {
 ///
 /// The exact share of its memory would take a walk over its page tables, which delays the service.
 fn without_inherited(all: &All, part: impl Fn(&Identity) -> Option<f64>) -> Option<Reading> {
+    if all.len() == 1 {
+        return all.keys().find_map(part).map(Reading::Gauge);
+    }
     let parts: BTreeMap<_, _> = all.keys().map(|id| Some((id, part(id)?))).collect::<Option<_>>()?;
     let own = all.iter().map(|(id, one)| (parts[id] - parent(all, one).map_or(0.0, |id| parts[id])).max(0.0));
     Some(Reading::Gauge(own.sum()))

@@ -85,10 +85,13 @@ impl Instance {
 
     /// A short run of the program, such as a test of its settings, is waited for as briefly.
     pub(super) fn is_over(&self, now: Duration) -> bool {
+        if self.container.is_some() || !self.pids.is_empty() {
+            return false;
+        }
         let has_orders = self.keeper.agent.next_to_apply().is_some();
         let patience =
             if has_orders { DOWN_MAX } else { DOWN_MAX.min(self.changed.saturating_sub(self.begun)) };
-        self.container.is_none() && self.pids.is_empty() && self.changed + patience < now
+        self.changed + patience < now
     }
 
     pub(super) fn is_restarting(&self, now: Duration) -> bool {

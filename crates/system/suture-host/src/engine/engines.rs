@@ -32,6 +32,15 @@ impl Engines {
         examined(&target(pid)?)
     }
 
+    /// Only the build-ids of [`Self::examine`], which spares the search for old code in stacks and heaps.
+    pub fn builds(&self, pid: i32) -> Result<Vec<String>, Refusal> {
+        let target = target(pid)?;
+        match target.unreadable() {
+            Some(why) => Err(refusal(&why)),
+            None => Ok(target.modules().filter_map(|module| module.build).collect()),
+        }
+    }
+
     /// Makes the next operation of this process quicker, for as long as the result lives.
     pub fn warm_up(&self) -> Box<dyn Any> {
         Box::new(self.0.iter().map(|engine| engine.warm_up()).collect::<Vec<_>>())

@@ -33,7 +33,7 @@ impl Process {
     }
 
     /// Why it may have patches that can't be seen.
-    pub(super) fn unreadable(&self) -> Option<Refusal> {
+    pub(in crate::engine) fn unreadable(&self) -> Option<Refusal> {
         self.views.iter().find_map(|view| view.unreadable())
     }
 }
