@@ -20,6 +20,10 @@ fn a_stored_log_gives_the_same_fleet_and_the_same_entries() {
     (0..=log.len()).for_each(|cut| assert_snapshot_is_replay(&log, cut));
     let view = replayed(&log).view();
     assert_eq!((view.rollouts[0].state, view.rollouts[0].targets), (RolloutState::RolledBack, 4));
+
+    let later = r#"[{"rollout": ["fix", {"event": {"retired": "b"}}]}, {"rollout": ["fix", {"event": {"forgotten": "b"}}]}]"#;
+    log.extend(serde_json::from_str::<Vec<Record>>(later).unwrap());
+    assert_eq!(replayed(&log).view().rollouts[0].targets, 3);
 }
 
 #[test]
