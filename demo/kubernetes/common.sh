@@ -117,6 +117,11 @@ nats_pods() {
     readinessProbe: { httpGet: { port: 8222, path: /healthz }, periodSeconds: 1, timeoutSeconds: 5 }'
 }
 
+# Usage: copy_zookeeper DIRECTORY
+copy_zookeeper() {
+  cp "$("$PROJECT/scripts/foreign" maven org.apache.zookeeper:zookeeper:3.9.3 io.dropwizard.metrics:metrics-core:4.1.12.1 org.xerial.snappy:snappy-java:1.1.10.5)"/*.jar "$1"
+}
+
 # Usage: copy_libraries ROOT PROGRAM...
 copy_libraries() { ldd "${@:2}" | grep -oE '\s/lib[^ ]*' | sort -u | xargs cp --parents -L -t "$1"; }
 
@@ -127,6 +132,10 @@ holds() {
 }
 is() { holds ".state == \"$2\"" rollout status "$1"; }
 has_members() { holds "[.nodes[] | select(.state == \"online\" and (.member_of | length) > 0)] | length == $1" fleet nodes; }
+# Usage: counts EXPOSED UNKNOWN PATCHED
+counts() { holds ".vulnerabilities[0] | [.exposed, .unknown, .patched] == [$1, $2, $3]" exposure; }
+vouches_for() { holds "[.statements[].products[]] | length == $1" exposure --openvex; }
+in_agent() { kubectl -n suture exec daemonset/suture-agent -c agent -- /usr/bin/suture "$@" 2>&1 || true; }
 # Changes when a pod is replaced, or a container restarts.
 runs() { kubectl get pods -o 'jsonpath={.items[*].status.containerStatuses[*].containerID}'; }
 

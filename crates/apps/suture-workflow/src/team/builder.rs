@@ -12,6 +12,7 @@ use suture_proposal::rehearsal;
 use suture_proposal::update::is_plain;
 use suture_transport::OperatorClient;
 
+use super::images::fetch_programs;
 use super::login::Login;
 use super::member::Member;
 use super::propose::{Needs, Proposed, Terms};
@@ -107,8 +108,14 @@ impl<'a> Builder<'a> {
         needs.scan.interval_seconds = limit.map(|every| every.as_secs().try_into().unwrap_or(u32::MAX));
         let key = |proposed: &Proposed, software: &SoftwareView| {
             let Proposed { proposal, update, .. } = proposed;
-            format!("{} {:?} {}", proposal.name, update.targets, proposed.is_patchable(software))
+            let programs =
+                update.targets.iter().filter_map(|target| self.terms.supply.program(target)).count();
+            format!("{} {:?} {} {programs}", proposal.name, update.targets, proposed.is_patchable(software))
         };
+        // A registry that has refused is asked again in each round. The proposal reports a failure.
+        for own in needs.updates.iter().filter(|own| own.is_due()) {
+            let _ = fetch_programs(&own.update, &needs.software, &self.terms.supply, self.voice);
+        }
         needs.updates.retain(|own| own.is_due() && self.is_due(&key(own, &needs.software)));
         member.propose(&mut needs, self.terms)?;
         for own in &needs.updates {

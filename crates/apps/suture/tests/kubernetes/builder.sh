@@ -1,27 +1,46 @@
 #!/usr/bin/env bash
-# The chart's builder pulls a pod's program and proposes its fix. Its image borrows the tools of this machine.
+# The image of deploy/Containerfile runs the chart's builder, which pulls a pod's program and proposes its fix.
 . "$(dirname "$0")/store.sh"
+"$PROJECT/scripts/setup" buildah:buildah
 begin 1
+buildah() { command buildah --root "$WORK/images" --runroot "$WORK/buildah" --storage-driver vfs "$@"; }
+mmdebstrap --quiet --variant=apt trixie debian.tar "$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sort -u | sed -n 1p)"
+base=$(buildah from scratch)
+buildah add --quiet "$base" debian.tar /
+buildah commit --quiet --rm "$base" debian > /dev/null
+mkdir package
+tar --create --use-compress-program 'gzip -1' --file package/suture-0-x86_64-linux.tar.gz --directory image/usr --transform s/bin/suture-0-x86_64-linux/ bin
+buildah build --quiet --isolation chroot --file "$PROJECT/deploy/Containerfile" --build-arg VERSION=0 --build-arg DEBIAN=debian \
+  --target builder --output tools package > /dev/null
+rm -r images
+cluster image suture-builder:test tools /usr/bin/suture > /dev/null
+unshare --mount-proc=tools/proc chroot tools env -i PATH=/usr/bin mvn --version > /dev/null
+
+# The cluster can't download a toolchain, so the workload is built with that of the image.
+cp -rL tools/usr/lib/go toolchain
+PATH=$WORK/toolchain/bin:$PATH
+unset GOROOT
 publish_store
-cp -rL "$(go env GOROOT)" toolchain
-mkdir -p tools/{usr,opt,tmp,root,etc,var/tmp} && ln -s usr/{bin,sbin,lib,lib64} tools && ln image/usr/bin/suture tools/opt
-cp -a /etc/{alternatives,passwd,group,os-release} tools/etc && cp --parents /etc/ssl/certs/ca-certificates.crt tools
-cluster image suture-builder:test tools /opt/suture > /dev/null
 cat > builder.yaml << END
 builder:
   enabled: true
   args: [--advisories, $WORK/advisories, --soak, 1s, --every, 5s]
   env:
-    - { name: PATH, value: "$WORK/toolchain/bin:/opt:/usr/bin:/usr/sbin" }
     - { name: GOPROXY, value: "$GOPROXY" }
     - { name: GOSUMDB, value: "off" }
     - { name: SUTURE_PLAIN_REGISTRIES, value: "$REGISTRY" }
-  volumes: [{ name: usr, hostPath: { path: /usr } }, { name: work, hostPath: { path: $WORK } }, { name: hosts, hostPath: { path: /etc/hosts } }]
-  volumeMounts: [{ name: usr, mountPath: /usr }, { name: work, mountPath: $WORK }, { name: hosts, mountPath: /etc/hosts }]
+  volumes: [{ name: work, hostPath: { path: $WORK } }, { name: hosts, hostPath: { path: $WORK/builder.hosts } }]
+  volumeMounts: [{ name: work, mountPath: $WORK }, { name: hosts, mountPath: /etc/hosts }]
 END
 kubectl run store --image "$REGISTRY/store:old" > /dev/null
+
+say 'a registry that refuses at first'
+echo '127.0.0.1 localhost registry.test' > builder.hosts
 install_suture --values builder.yaml
-PATIENCE=600 await holds 'tostring | test("waits for a reviewer|has no live patch")' exposure
+await holds 'tostring | contains("docker login")' exposure
+counts 1 0 0
+cluster in node-1 cat /etc/hosts > builder.hosts
+PATIENCE=600 await holds 'tostring | contains("waits for a reviewer")' exposure
 approve
 await says store new
 await is store-answer-1.0.1 completed

@@ -14,7 +14,6 @@ stateful_set etcd 'args: ["--name=$(POD)", "--data-dir=/data/$(POD)", "--listen-
   "--initial-cluster=etcd-0=http://etcd-0.etcd:2380,etcd-1=http://etcd-1.etcd:2380,etcd-2=http://etcd-2.etcd:2380"]'
 await has_members 6
 holds '[.nodes[].member_of[]?] | unique | map(.[:12]) == ["default.etcd", "default.nats"]' fleet nodes
-in_agent() { kubectl -n suture exec daemonset/suture-agent -c agent -- /usr/bin/suture "$@" 2>&1 || true; }
 # A follower asks the other by a name that only pods know.
 see_each_other() { in_agent --json agent status | jq --exit-status '[.fleet.groups[] | select(.group | contains("etcd")).peers[].is_up] == [range(9) | true]'; }
 await see_each_other

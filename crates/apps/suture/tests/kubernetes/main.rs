@@ -1,12 +1,8 @@
 //! Installs the Helm chart in a real cluster. Each script is one test, and `store.sh` has their workload.
 
-use std::path::Path;
 use std::process::Command;
 
 fn run(name: &str) {
-    if !Path::new("/sys/fs/cgroup/memory").is_dir() {
-        return eprintln!("skipped: scripts/cluster needs cgroup v1");
-    }
     let script = format!("{}/tests/kubernetes/{name}.sh", env!("CARGO_MANIFEST_DIR"));
     let output =
         Command::new("bash").arg(script).env("SUTURE", env!("CARGO_BIN_EXE_suture")).output().unwrap();
@@ -39,6 +35,11 @@ mod in_a_cluster {
     #[test]
     fn deep_images() {
         run("images");
+    }
+
+    #[test]
+    fn deep_jars() {
+        run("jars");
     }
 
     #[test]

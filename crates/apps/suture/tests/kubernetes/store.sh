@@ -66,8 +66,5 @@ says() { [ "$(ask "$1")" = "$2" ]; }
 saying() { for pod in store-{0,1,2}; do ! says $pod "$1" || echo $pod; done; }
 all_say() { [ "$(saying "$1" | wc -l)" = 3 ]; }
 has_event() { [[ $(kubectl get events --field-selector "reason=$1" -o 'jsonpath={.items[*].message}') = *$2* ]]; }
-# Usage: counts EXPOSED UNKNOWN PATCHED
-counts() { holds ".vulnerabilities[0] | [.exposed, .unknown, .patched] == [$1, $2, $3]" exposure; }
-vouches_for() { holds "[.statements[].products[]] | length == $1" exposure --openvex; }
 propose() { suture propose store --risk 'Only a text changes.' --soak "$1" --advisories "$WORK/advisories" --cache "$WORK/cache"; }
 approve() { reviewer suture approve store --yes --reason 'No peer reads the answer.' --cache "$WORK/cache"; }
