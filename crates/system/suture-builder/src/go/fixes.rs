@@ -207,7 +207,15 @@ impl Ports for GoFixes<'_> {
     }
 
     fn states(&self) -> Vec<FixState> {
-        let searched = |fix| self.search.result(fix).map_or_else(FixState::Refused, FixState::Accepted);
+        let is_unlocated =
+            |fix: &FixLocation| fix.packages.is_empty() && fix.commits.is_empty() && fix.recipe.is_none();
+        let searched = |fix| match self.search.result(fix) {
+            Ok(change) => FixState::Accepted(change),
+            Err(why) if is_unlocated(&self.locations[fix]) => FixState::Refused(format!(
+                "{why} (its advisory names no package and no commit, so the whole release was tried)"
+            )),
+            Err(why) => FixState::Refused(why),
+        };
         self.settled
             .iter()
             .enumerate()
