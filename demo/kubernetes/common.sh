@@ -117,9 +117,9 @@ nats_pods() {
     readinessProbe: { httpGet: { port: 8222, path: /healthz }, periodSeconds: 1, timeoutSeconds: 5 }'
 }
 
-# Usage: copy_zookeeper DIRECTORY
+# Usage: copy_zookeeper DIRECTORY VERSION
 copy_zookeeper() {
-  cp "$("$PROJECT/scripts/foreign" maven org.apache.zookeeper:zookeeper:3.9.3 io.dropwizard.metrics:metrics-core:4.1.12.1 org.xerial.snappy:snappy-java:1.1.10.5)"/*.jar "$1"
+  cp "$("$PROJECT/scripts/foreign" maven "org.apache.zookeeper:zookeeper:$2" io.dropwizard.metrics:metrics-core:4.1.12.1 org.xerial.snappy:snappy-java:1.1.10.5)"/*.jar "$1"
 }
 
 # Usage: copy_libraries ROOT PROGRAM...

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# A jar is patched on AlmaLinux 9's glibc, which stands in for UBI's. A JVM without a writable /tmp gets a true diagnosis.
+# A jar is patched on AlmaLinux 9's glibc, which stands in for UBI's, and the patch retires in a later image.
+# A JVM without a writable /tmp gets a true diagnosis.
 . "$(dirname "$0")/../../../../../demo/kubernetes/common.sh"
 begin 1
 mkdir -p root/{etc,jars,tmp}
@@ -7,15 +8,17 @@ cp -rL "$("$PROJECT/scripts/foreign" conda sysroot_linux-64=2.34)"/*/sysroot/lib
 jdk=$("$PROJECT/scripts/foreign" conda openjdk=21)
 "$jdk/bin/jlink" --add-modules java.se,jdk.unsupported,jdk.management --output root/jre
 cp -L "$jdk"/lib/lib{z.so.1,gcc_s.so.1,stdc++.so.6} root/lib64
-copy_zookeeper root/jars
 printf 'ID=rhel\nVERSION_ID="9.6"\n' > root/etc/os-release
-cluster image zookeeper:old root /jre/bin/java -Xmx128m -Dzookeeper.admin.enableServer=false -cp '/jars/*' \
-  org.apache.zookeeper.server.ZooKeeperServerMain 2181 /dev/shm > /dev/null
+for version in 3.9.3 3.9.5; do
+  rm -f root/jars/* && copy_zookeeper root/jars $version
+  cluster image zookeeper:$version root /jre/bin/java -Xmx128m -Dzookeeper.admin.enableServer=false -cp '/jars/*' \
+    org.apache.zookeeper.server.ZooKeeperServerMain 2181 /dev/shm > /dev/null
+done
 
 # Usage: pod NAME PLACE_OF_ITS_VOLUME
 pod() {
   kubectl apply -f - > /dev/null <<< "{ apiVersion: v1, kind: Pod, metadata: { name: $1 }, spec: { volumes: [{ name: own, emptyDir: {} }],
-    containers: [{ name: main, image: $REGISTRY/zookeeper:old, $HARDENED, volumeMounts: [{ name: own, mountPath: $2 }],
+    containers: [{ name: main, image: $REGISTRY/zookeeper:3.9.3, $HARDENED, volumeMounts: [{ name: own, mountPath: $2 }],
       readinessProbe: { tcpSocket: { port: 2181 }, periodSeconds: 1 } }] } }"
   kubectl wait --for condition=Ready --timeout 3m "pod/$1" > /dev/null
 }
@@ -38,3 +41,12 @@ pod bare /unused
 [[ $(in_agent doctor "$(cluster in node-1 pgrep -nx java)" | tr -s ' \n' ' ') = *'its /tmp is read-only'* ]]
 await counts 1 0 1
 vouches_for 0
+
+say 'a later image'
+kubectl delete pod bare > /dev/null
+kubectl set image pod/usual "main=$REGISTRY/zookeeper:3.9.5" > /dev/null
+has_retired() {
+  suture propose --advisories advisories --cache cache || true
+  holds 'tostring | contains("the patch retired")' fleet log
+}
+await has_retired

@@ -326,20 +326,44 @@ fn a_stored_scan_still_matches_its_entry_in_the_log() {
     );
 }
 
-#[test]
-fn a_patch_retires_once_the_scan_has_cleared_a_later_release() {
-    let open = [("CVE-1", "", fixable())];
-    let mut world = scanned(&open);
-    add_bundle(&mut world, "f=1 CVE-1");
+const LATER_FILES: [&str; 3] = ["/jre/bin/java", "/lib/libc.so.6", "/lib.so/app.jar"];
+
+/// A rollout of these changes has completed, and the nodes now run the build `later`.
+fn upgraded(changes: &str) -> World {
+    let mut world = scanned(&[("CVE-1", "", fixable())]);
+    add_bundle(&mut world, changes);
     world.act("operator", proposal(Readiness::Ready("fix".into()), ["old", "", "CVE-1", ""])).unwrap();
     world.start("fix", "").unwrap();
     world.run(20);
     world.describe = |_, _, report| {
-        runs(report, service(&["later"]));
+        let mut later = service(&["later"; 3]);
+        later.files.iter_mut().zip(LATER_FILES).for_each(|(file, path)| file.path = path.into());
+        runs(report, later);
         let finding = Finding { state: Protection::Unknown, build: "later".into(), why: None };
         report.processes.as_mut().unwrap()[0].fixes.insert("fix".into(), finding);
         (report.patches[0].processes, report.patches[0].other_build) = (0, Some("later".into()));
     };
+    world
+}
+
+#[test]
+fn only_the_patch_of_a_jar_retires_beside_unchecked_native_code() {
+    for (kind, expected) in [("jar", [2, 2, 0]), ("library", [0; 3])] {
+        let fixed = LATER_FILES.map(|path| {
+            let (mut world, mut scan) =
+                (upgraded(&format!("f=1 CVE-1 kind={kind}")), scan_of(&["later"], &[]));
+            scan.files.values_mut().for_each(|file| file.gaps.extend([Gap::new(path, "unknown", "")]));
+            upload(&mut world, scan);
+            world.run(3);
+            world.fleet.view().rollouts[0].fixed
+        });
+        assert_eq!(fixed, expected, "{kind}");
+    }
+}
+
+#[test]
+fn a_patch_retires_once_the_scan_has_cleared_a_later_release() {
+    let (mut world, open) = (upgraded("f=1 CVE-1"), [("CVE-1", "", fixable())]);
     for (build, findings, fixed) in
         [("old", &[][..], 0), ("later", &open, 0), ("later", &[], 2), ("later", &open, 0)]
     {

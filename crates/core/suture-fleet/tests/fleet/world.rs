@@ -180,6 +180,7 @@ impl World {
             match word.split_once('=') {
                 Some(("open", id)) => _ = fix.left_open.insert(id.into()),
                 Some(("program", name)) => part.program = Some(name.into()),
+                Some(("kind", kind)) => fix.has_only_jars = kind == "jar",
                 Some(("base", base)) => part.bases.push(base.into()),
                 Some((name, version)) => {
                     part.footprint
