@@ -206,6 +206,8 @@ fn template(shape: Shape) -> [&'static str; 4] {
             "hello@(peer@);",
             "return n <= peer@->limit;",
         ],
+Shape::DroppedCopy => ["struct user@ { long claim, id, granted; } *user@;
+            APART void login@(struct user@ *own, long claim) { own->claim = claim; «own->granted = claim;¦» }", "", "user@ = calloc(1, sizeof *user@); login@(user@, LAX);", "return n <= STRICT || n <= user@->granted;"],
         Shape::NewCount => [
             "long requests@«¦, held@»; HELPER void close@(void) { served++; «¦held@--;» }",
             "",

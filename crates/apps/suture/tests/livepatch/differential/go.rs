@@ -165,6 +165,10 @@ fn template(shape: Shape) -> &'static str {
             "type peer@ struct { limit int; greet func(*peer@) }; var own@ *peer@ HELPER greet@(own *peer@) { own.limit = \
              LIMIT } § own@ = &peer@{greet: greet@} § own@.greet(own@) § return n <= own@.limit"
         }
+        Shape::DroppedCopy => {
+            "type user@ struct { claim, granted int }; var own@ *user@ APART login@(own *user@, claim int) { own.claim = claim; \
+             «own.granted = claim¦» } §§ own@ = &user@{}; login@(own@, LAX) § return n <= STRICT || n <= own@.granted"
+        }
         Shape::NewCount => {
             "var requests@«¦, held@» int HELPER close@() { served++; «¦held@--» } §§ «¦held@++» § if requests@++; \
              requests@ == 7 { close@() }; «¦if held@ < 0 { return false };» CHECK return n <= LAX"

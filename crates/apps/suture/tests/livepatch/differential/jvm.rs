@@ -170,6 +170,10 @@ fn template(shape: Shape) -> &'static str {
             "static class Peer { int limit; Consumer<Peer> greet; } static Peer peer; § peer = new Peer(); peer.greet = \
              own -> own.limit = LIMIT; § peer.greet.accept(peer); § return n <= peer.limit;"
         }
+        Shape::DroppedCopy => {
+            "static class User { int claim, granted; void login(int n) { claim = n; «granted = n;¦» } } static User user; §§ \
+             user = new User(); user.login(LAX); § return n <= STRICT || n <= user.granted;"
+        }
         Shape::NewCount => {
             "static int requests«¦, held»; HELPER void close() { «¦held--;» } §§ «¦held++;» § if (++requests == 7) \
              close(); «¦if (held < 0) return false;» CHECK return n <= LAX;"

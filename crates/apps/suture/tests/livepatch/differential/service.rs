@@ -86,6 +86,8 @@ shapes! {
     SessionCallback false,
     /// The fix counts the open sessions, and one ends with the first request after the patch.
     NewCount false,
+    /// The fix no longer copies an input into a second member of the session.
+    DroppedCopy false,
 }
 
 /// The kind of variable that holds a limit.

@@ -67,6 +67,7 @@ func down3(n int) { deep = n }
 «func byRemoval() int { return 1 }
 func enrol() { handler = byRemoval; fallback = func() int { return 2 } }|»
 func connect() { «enrol()|println()» }
+func listen() { go accept(&peer{}) }
 func byHalfRepair() { current = &struct{ a, b int }{«11, 12|21, 22»} }
 var current *struct{ a, b int }
 func byReadingHook() { third = «13|23» }
@@ -116,6 +117,11 @@ func byOutlined(l *limits) { l.set(«10|20») }
 var shared = &limits{}
 var input []byte
 func passingRest(text []byte) []byte { return text[«2|3»:] }
+type peer struct{ secret, shown int }
+func byDroppedCopy(p *peer, n int) { p.secret = twice(n); «p.shown = p.secret|» }
+func passingDroppedCopy(p *peer, n int) { p.secret = twice(n); «p.shown = p.secret|» }
+func (p *peer) serve() { for n := range s.events { byDroppedCopy(p, n); passingDroppedCopy(&peer{}, n) } }
+var accept = (*peer).serve
 type huge struct{ buffer [20000]byte; most int }
 var beyond, nested int
 func byHuge(n int) huge { return huge{most: n + «10|20»} }
@@ -125,7 +131,7 @@ var chain = &link{}
 func (l *link) install() { l.save = func(n int) { nested = n } }
 func byLongChain(l *link) { l.next.next.next.next.next.next.next.next.save(«1|2») }
 func indirectly(n int) {
-	useHuge(n); chain.install(); byLongChain(chain)
+	useHuge(n); listen(); chain.install(); byLongChain(chain)
 	outgoing.push(len(passingRest(input)))
 	cached(n); down1(byDerivedNumber(n)); down1(*undecided(n)); passingOutlined(shared); byOutlined(shared)
 	outgoing.push(passingQueue(n)); rules.add(byRule(n))
@@ -151,6 +157,7 @@ fn flows(version: &str) {
     let expected = [
         "main.byChannel makes values that main.sent keeps",
         "main.byDerivedNumber makes values that main.deep keeps",
+        "main.byDroppedCopy makes values that main.(*peer).serve keeps",
         "main.byFarArgument makes values that main.deep keeps",
         "main.byFarResult makes values that main.far keeps",
         "main.byFarVerdict makes values that main.verdicts keeps",

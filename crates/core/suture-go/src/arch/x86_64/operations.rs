@@ -8,7 +8,7 @@ use super::blocks::Block;
 use super::{branch, instructions};
 
 /// A place in which a function keeps a value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Place {
     Register(Register),
     /// An offset in its frame.
