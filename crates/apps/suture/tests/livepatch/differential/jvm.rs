@@ -83,6 +83,7 @@ fn source(gate: &Gate) -> String {
 }
 
 /// Declarations, startup code, the opening of a session, and the answer.
+#[expect(clippy::too_many_lines, reason = "it is a table")]
 fn template(shape: Shape) -> &'static str {
     match shape {
         Shape::RequestLimit => "§§§ return n <= LIMIT;",
