@@ -8,7 +8,6 @@ use suture_bundle::{
     Bundle, BundleError, Contents, ContentsError, Facts, Payload, PayloadError, begins_like_a_bundle,
 };
 use suture_case::names::VulnerabilityId;
-use suture_delta::model::BuildKind;
 use suture_patch::{Fix, Method};
 use suture_policy::Class;
 use suture_text::page::counted;
@@ -99,7 +98,7 @@ impl Patch {
             case: self.case.clone(),
             method: self.method,
             left_open: self.left_open.clone(),
-            has_only_jars: self.facts().all(|facts| facts.kind == BuildKind::Jar),
+            has_only_jars: self.facts().all(Facts::is_of_jar),
             parts: parts.collect(),
         }
     }

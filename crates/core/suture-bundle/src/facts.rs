@@ -114,6 +114,11 @@ pub struct HookFact {
 }
 
 impl Facts {
+    /// Whether it patches a jar.
+    pub fn is_of_jar(&self) -> bool {
+        self.kind == BuildKind::Jar
+    }
+
     /// Whether a process may be slower for a while after the patch, because it compiles its code again.
     pub fn warms_up(&self) -> bool {
         self.kind == BuildKind::Jar
