@@ -9,6 +9,7 @@ mod arguments;
 mod async_main;
 mod balances;
 mod callbacks;
+mod copies;
 mod coroutines;
 mod coupled;
 mod graph;

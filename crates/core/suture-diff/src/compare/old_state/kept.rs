@@ -130,7 +130,7 @@ impl<'a, 'd> Search<'a, 'd> {
     }
 
     /// The holder of a value that the instruction at `site` writes through a pointer.
-    fn behind(
+    pub(super) fn behind(
         &mut self,
         function: EntityId,
         site: Site,
@@ -154,16 +154,21 @@ impl<'a, 'd> Search<'a, 'd> {
                 return Some(Holder::Variable(variable));
             }
         }
+        if self.is_default && product == Product::Object && self.is_served(function, site, pointer, offset) {
+            return Some(Holder::Frame(function));
+        }
         // A callee has looked the pointer up, or has written it to the stack, as `epoll_wait` does.
         let is_traced = |source: &Source| match source {
-            Source::Result(made) | Source::InResult(made) => program.allocates(function, *made),
+            Source::Result(made) | Source::InResult(made) => {
+                program.allocates(function, *made) && !program.may_look_up(function, *made)
+            }
             Source::Argument(_) | Source::InArgument(_) | Source::Frame(_) => true,
             _ => false,
         };
         let is_lost = self.is_default && product == Product::Object && !pointer.iter().any(is_traced);
         pointer.iter().filter(|_| product != Product::Answer).find_map(|source| match *source {
             Source::Result(made) if program.allocates(function, made) => {
-                self.of_allocation(function, made, depth)
+                self.of_allocation(function, made, depth).or(is_lost.then_some(Holder::Unknown))
             }
             Source::Result(_) | Source::InResult(_) | Source::Slot(_) if is_lost => Some(Holder::Unknown),
             Source::Argument(number) => {
@@ -184,6 +189,30 @@ impl<'a, 'd> Search<'a, 'd> {
                 self.within(function, site, &is_it, product, depth)
             }
             _ => None,
+        })
+    }
+
+    /// Whether `site` is in a loop that waits for input, and the object behind the pointer is older than that loop.
+    fn is_served(&self, function: EntityId, site: Site, pointer: &[Source], offset: i64) -> bool {
+        let program = self.program;
+        let (graph, values) = (program.graph(function), program.values(function));
+        let is_older = |source: &Source, sites: &BTreeSet<Site>| {
+            let Source::Frame(start) = *source else { return matches!(source, Source::Argument(_)) };
+            let is_member =
+                |slot: i64| (0..COPY_LEN).contains(&start.wrapping_add(offset).wrapping_sub(slot));
+            let slots = values.slots.iter().filter(|(_, slot)| *slot >= start && is_member(*slot));
+            let stores = values.stores.iter().filter(|store| store.base.contains(source));
+            let calls = values.calls.iter().filter(|(_, call)| call.arguments[0].contains(source));
+            let mut writers = slots
+                .map(|(at, _)| *at)
+                .chain(stores.map(|store| store.site))
+                .chain(calls.map(|(at, _)| *at));
+            writers.any(|writer| !sites.contains(&writer) && graph.after(writer)[site])
+        };
+        program.loops(function).iter().any(|sites| {
+            sites.contains(&site)
+                && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
+                && pointer.iter().any(|source| is_older(source, sites))
         })
     }
 

@@ -91,6 +91,13 @@ pub(super) fn copies(name: &str) -> bool {
     is_listed("memcpy memmove memset strcpy strncpy stpcpy strlcpy strcat sprintf snprintf", name)
 }
 
+/// Whether it sets the C++ string that is its first argument.
+pub(super) fn assigns_string(name: &str) -> bool {
+    name.starts_with("_ZNSt")
+        && name.contains("basic_string")
+        && has_any(&["assign", "_M_replace", "aSE"], name)
+}
+
 /// Whether it adds its other arguments to the container that is its first.
 pub(super) fn inserts(name: &str) -> bool {
     has_any(&["6insert", "_M_insert", "_M_realloc_insert", "emplace", "push_back", "4push"], name)

@@ -98,7 +98,7 @@ impl Version<'_, '_> {
         Some((if id == THREAD { id } else { (self.to_old)(id)? }, offset))
     }
 
-    fn sink(&self, pointer: &[Source]) -> Option<Sink> {
+    pub(super) fn sink(&self, pointer: &[Source]) -> Option<Sink> {
         let program = self.program;
         let is_new = |source: &Source| matches!(source, Source::Result(site) if program.allocates(self.function, *site));
         // The function may read the pointer back from the variable in which it has just stored it.

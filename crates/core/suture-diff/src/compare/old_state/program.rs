@@ -240,6 +240,14 @@ impl<'a, 'd> Program<'a, 'd> {
         self.allocates_within(function, site, WRAPPERS_MAX)
     }
 
+    /// Whether a call that allocates may instead return an object that exists, as the index operator of a map does.
+    pub(super) fn may_look_up(&self, function: EntityId, site: Site) -> bool {
+        let exists = |source: &Source| matches!(source, Source::Content(_) | Source::InArgument(_));
+        let callee =
+            self.local_callee(function, site).filter(|id| !self.side.entity(*id).name.ends_with("alloc"));
+        callee.is_some_and(|id| self.values(id).returned.iter().any(exists))
+    }
+
     fn allocates_within(&self, function: EntityId, site: Site, depth: u32) -> bool {
         let wraps = |callee: EntityId| {
             let is_new = |source: &Source| matches!(source, Source::Result(inner) if self.allocates_within(callee, *inner, depth - 1));

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::arguments::{Escape, stored_by_call};
-use super::callbacks;
 use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search};
 use super::lazy::{self, Region};
 use super::library;
-use super::outputs::{Constant, Outputs, Part, Sink, Version, defaults, differing};
+use super::outputs::{Constant, Outputs, Sink, Version, defaults, differing};
 use super::phases::{Paths, Phase, Phases};
 use super::values::Source;
+use super::{callbacks, copies};
 use crate::side::EntityId;
 
 /// A setter of an unknown library may take an object, an option and a value.
@@ -52,7 +52,7 @@ impl Change<'_, '_> {
             .or_else(|| self.unregistered())
             .or_else(|| self.kept(&sinks))
             .or_else(|| self.kept_default(&before, &after))
-            .or_else(|| self.kept_copy(&before, &after));
+            .or_else(|| copies::dropped(self.phases, self.old, self.new));
         let name = |id| self.old.program.name(id);
         let (why, variable) = match holder {
             Some(Holder::Variable(id)) => (format!("makes values that are kept in {}", name(id)), Some(id)),
@@ -281,28 +281,6 @@ impl Change<'_, '_> {
         let mut stores =
             values.stores.iter().filter(|store| sites.contains(&store.site) && !store.is_update());
         stores.find_map(|store| Search::new(self.phases).cache(function, store.site, store))
-    }
-
-    /// The holder of an object into which only the old version copies an argument, such as a password.
-    fn kept_copy(&self, before: &Outputs, after: &Outputs) -> Option<Holder> {
-        let Version { program, function, .. } = self.old;
-        let (values, now) = (program.values(function), self.new.program.values(self.new.function));
-        before.iter().find_map(|(key, was)| {
-            let (Sink::Argument(number), Part::Offset(offset)) = *key else { return None };
-            let mut stores = values.stores.iter().filter(|store| was.sites.contains(&store.site));
-            let is_copy = stores.any(|store| {
-                !store.is_update() && matches!(store.value[..], [Source::Argument(_) | Source::InArgument(_)])
-            });
-            // A new helper or a wider store may do the same work.
-            let may_remain = || {
-                now.stores.iter().any(|store| store.offset == offset)
-                    || after.keys().any(|other| other.0 == key.0 && !before.contains_key(other))
-            };
-            if !is_copy || may_remain() {
-                return None;
-            }
-            Search::new(self.phases).of_exit(function, Exit::Argument(number, offset), Product::Object, 0)
-        })
     }
 
     /// The holder of an old default.

@@ -200,6 +200,9 @@ impl Tracer<'_, '_, '_> {
         }
         for (site, (instruction, registers)) in self.graph.code.iter().zip(before).enumerate() {
             let Some(registers) = registers else { continue };
+            if instruction.op0_kind() == OpKind::Memory {
+                found.slots.extend(self.slot(instruction).map(|slot| (site, slot)));
+            }
             if instruction.rflags_read() != 0 {
                 found.tests.insert(site, value(registers[FLAGS]));
             }

@@ -63,6 +63,8 @@ pub(super) struct Values {
     pub(super) returned: BTreeSet<Source>,
     /// All that it stores in its own frame.
     pub(super) in_frame: Vec<Source>,
+    /// The instructions that write a slot of the frame, each with its slot.
+    pub(super) slots: Vec<(Site, i64)>,
     /// The values that it moves into the stack pointer.
     pub(super) stacks: Vec<Value>,
 }

@@ -1,0 +1,182 @@
+//! Finds input that only the old version of a function copies into a live object, such as a password or a right.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use super::graph::Site;
+use super::kept::{Holder, Product, Search};
+use super::library;
+use super::outputs::{Sink, Version};
+use super::phases::Phases;
+use super::values::{Source, Value};
+
+/// A dropped copy may be in a setter. Its replacement is looked for in more levels of callees.
+const OLD_CALLEES_MAX: u32 = 1;
+const NEW_CALLEES_MAX: u32 = 2;
+/// One instruction may write several members of this size, in bytes.
+const MEMBER_LEN: usize = 4;
+/// A pointer with more origins is a cursor in a buffer, whose offset says nothing.
+const POINTERS_MAX: usize = 3;
+
+/// A sink, and whether a pointer in it leads on to the written memory.
+type Object = (Sink, bool);
+
+/// A write by a function or by one of its callees, in the terms of that function.
+struct Write {
+    site: Site,
+    base: Value,
+    offset: i64,
+    /// `None` if a library function writes.
+    len: Option<i64>,
+    /// Whether the place varies, as that of an element does.
+    is_indexed: bool,
+    value: Value,
+}
+
+impl Write {
+    /// Whether it keeps input in a member, and is no counter. A vector may hold both.
+    fn is_copy(&self) -> bool {
+        let is_single = self.len.is_some_and(|len| len <= 8);
+        let is_own = self.base.contains(&Source::Result(self.site));
+        !(self.value.iter().all(is_constant) || is_single && self.value.iter().any(is_constant) || is_own)
+            && pointers(&self.base) <= POINTERS_MAX
+    }
+
+    fn may_be_copy(&self) -> bool {
+        self.value.is_empty() || !self.value.iter().all(is_constant)
+    }
+
+    fn place(&self, version: Version<'_, '_>) -> Option<(Object, Range<i64>)> {
+        let shift = |source: &Source| match *source {
+            Source::Number(number) => i64::from(number as i32),
+            Source::Address((_, offset)) => offset,
+            _ => 0,
+        };
+        let start = self.base.iter().map(shift).fold(self.offset, i64::wrapping_add);
+        let is_direct = self.base.iter().any(|source| matches!(source, Source::Address(_)));
+        let object = match (version.sink(&self.base), self.base.first()?) {
+            (Some(Sink::Variable((id, _))), _) => (Sink::Variable((id, 0)), !is_direct),
+            (Some(sink), _) => (sink, false),
+            (None, Source::InArgument(number)) => (Sink::Argument(*number), true),
+            (None, Source::Result(_) | Source::InResult(_)) => (Sink::Allocation, false),
+            (None, _) => return None,
+        };
+        Some((object, start..start.saturating_add(self.len.unwrap_or(1))))
+    }
+}
+
+fn pointers(base: &[Source]) -> usize {
+    base.iter().filter(|source| !matches!(source, Source::Number(_) | Source::Slot(_))).count()
+}
+
+fn is_constant(source: &Source) -> bool {
+    matches!(source, Source::Number(_) | Source::Literal(_) | Source::Address(_))
+}
+
+/// The writes of a function, with those of so many `levels` of callees below the calls that `follows` accepts.
+fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool) -> Vec<Write> {
+    let Version { program, function, .. } = version;
+    let (graph, values, loops) = (program.graph(function), program.values(function), program.loops(function));
+    let mut found = Vec::new();
+    for store in values.stores.iter().filter(|store| !graph.calls.contains_key(&store.site)) {
+        found.push(Write {
+            site: store.site,
+            base: store.base.clone(),
+            offset: store.offset,
+            len: Some(graph.code[store.site].memory_size().size() as i64),
+            is_indexed: !store.index.is_empty(),
+            value: store.value.clone(),
+        });
+    }
+    let mut followed = BTreeSet::new();
+    for (&site, call) in &values.calls {
+        let name = program.callee(function, site);
+        if library::copies(name) || library::inserts(name) || library::assigns_string(name) {
+            let (base, value) = (call.arguments[0].clone(), call.arguments[1..4].concat());
+            found.push(Write { site, base, offset: 0, len: None, is_indexed: false, value });
+        } else if let Some(callee) = program.local_callee(function, site)
+            && levels > 0
+            && follows(site)
+            && followed.insert((callee, &call.arguments))
+        {
+            let in_caller = |value: &Value| -> Value {
+                let sources = value.iter().flat_map(|source| as_passed(*source, site, &call.arguments));
+                sources.collect::<BTreeSet<_>>().into_iter().collect()
+            };
+            for inner in writes(Version { function: callee, ..version }, levels - 1, &|_| true) {
+                found.push(Write {
+                    site,
+                    base: in_caller(&inner.base),
+                    value: in_caller(&inner.value),
+                    ..inner
+                });
+            }
+        }
+    }
+    for write in &mut found {
+        write.is_indexed |=
+            pointers(&write.base) > 1 || loops.iter().any(|sites| sites.contains(&write.site));
+    }
+    found
+}
+
+/// A source in the callee at `site`, as its caller knows it.
+fn as_passed(source: Source, site: Site, arguments: &[Value; 6]) -> Value {
+    let content = |pointer: &Source| match *pointer {
+        Source::Argument(number) | Source::InArgument(number) => Some(Source::InArgument(number)),
+        Source::Result(made) | Source::InResult(made) => Some(Source::InResult(made)),
+        Source::Address(place) | Source::Content(place) => Some(Source::Content(place)),
+        Source::Frame(slot) => Some(Source::Slot(slot)),
+        Source::Number(_) | Source::Literal(_) | Source::Slot(_) => None,
+    };
+    match source {
+        Source::Argument(number) => arguments[number].clone(),
+        Source::InArgument(number) => arguments[number].iter().filter_map(content).collect(),
+        Source::Result(_) | Source::InResult(_) => vec![Source::Result(site)],
+        Source::Frame(_) | Source::Slot(_) => Vec::new(),
+        _ => vec![source],
+    }
+}
+
+/// The holder of a copy that the `new` version no longer makes.
+pub(super) fn dropped(phases: &Phases<'_, '_>, old: Version<'_, '_>, new: Version<'_, '_>) -> Option<Holder> {
+    // The fix or the compiler may have moved a part of the function into a new one.
+    let helper = |site| new.program.local_callee(new.function, site).filter(|id| (new.to_old)(*id).is_none());
+    let mut still_called = BTreeSet::new();
+    for function in
+        new.program.graph(new.function).calls.keys().filter_map(|site| helper(*site)).chain([new.function])
+    {
+        let part = Version { function, ..new };
+        still_called.extend(new.program.graph(function).calls.keys().map(|site| part.callee(*site)));
+    }
+    let before = writes(old, OLD_CALLEES_MAX, &|site| !still_called.contains(&old.callee(site)));
+    let (mut known, mut lost) = (BTreeSet::new(), Vec::new());
+    for was in &before {
+        let Some((object, bytes)) = was.place(old) else { continue };
+        known.insert((object, bytes.start, was.len));
+        lost.extend(bytes.step_by(MEMBER_LEN).filter(|_| was.is_copy()).map(|offset| (was, object, offset)));
+    }
+    for is_own in [true, false] {
+        if lost.is_empty() {
+            return None;
+        }
+        let after = if is_own {
+            writes(new, 1, &|site| helper(site).is_some())
+        } else {
+            writes(new, NEW_CALLEES_MAX, &|_| true)
+        };
+        for is in after.iter().filter(|is| is.may_be_copy()) {
+            let Some((written, bytes)) = is.place(new) else { continue };
+            let is_new = is_own && !known.contains(&(written, bytes.start, is.len));
+            lost.retain(|(was, object, offset)| {
+                // A fix of a bound may fill the same buffer from another offset, or by a call.
+                let may_overlap = was.is_indexed || is.is_indexed || is.len.is_none() && was.len.is_some();
+                *object != written || !(bytes.contains(offset) || is_new && may_overlap)
+            });
+        }
+    }
+    let mut search = Search::for_default(phases);
+    lost.iter().find_map(|(was, _, offset)| {
+        search.behind(old.function, was.site, (&was.base, *offset), Product::Object, 0)
+    })
+}
