@@ -88,7 +88,7 @@ fn run(questions: &Receiver<(u64, Option<Question>)>, tell: &dyn Fn(u64, Vec<Ins
                 tell(*id, found);
             }
             if rest_until <= Instant::now() {
-                rest_until = Instant::now() + BUILDS_LIFE / 2;
+                rest_until = Instant::now() + BUILDS_LIFE;
             }
             *due = if is_at_rest { rest_until } else { Instant::now() + EVERY };
         }

@@ -31,7 +31,7 @@ const PROCESSES_EVERY_NO_EVENTS: Duration = Duration::from_secs(1);
 /// How long the event with the exit status may take, once a process is gone.
 const EXIT_EVENT_WITHIN: Duration = Duration::from_secs(1);
 /// The keeper of an instance is told of new processes, and looks only for changes by hand.
-const INSTANCE_EVERY: Duration = Duration::from_secs(30);
+const INSTANCE_EVERY: Duration = Duration::from_mins(1);
 /// Delays after `exec` at which a process is examined again if libraries are to be patched. It
 /// loads them in the meantime.
 const LIBRARIES_AFTER: [Duration; 3] =

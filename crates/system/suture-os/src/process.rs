@@ -1,9 +1,13 @@
 //! Plain facts about processes, from `/proc`. PIDs are those of this PID namespace.
 
+mod meter;
+
 use std::fs;
 use std::io::{self, Read as _};
 use std::path::PathBuf;
 use std::time::Duration;
+
+pub use self::meter::Meter;
 
 /// Length of a user-visible clock tick (`USER_HZ` is 100 on every x86-64 machine).
 const TICK_MS: u64 = 10;

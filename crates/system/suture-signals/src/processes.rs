@@ -1,11 +1,11 @@
 //! What the processes of a service use, from `/proc`.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fs;
+
 use std::time::{Duration, Instant};
 
 use suture_fleet_api::signal::Reading;
-use suture_os::process::Stat;
+use suture_os::process::{Meter, Stat};
 
 use crate::source::{self, Last};
 
@@ -26,8 +26,7 @@ struct Usage {
 }
 
 /// `None` if the process has ended.
-fn usage(pid: i32) -> Option<(Identity, Usage)> {
-    let stat = Stat::of(pid).ok()?;
+fn usage(pid: i32, stat: &Stat) -> Option<(Identity, Usage)> {
     #[expect(clippy::cast_precision_loss, reason = "both counts stay far below 2^52")]
     let number = |count: u64| count as f64;
     let usage = Usage {
@@ -37,16 +36,6 @@ fn usage(pid: i32) -> Option<(Identity, Usage)> {
         threads: stat.threads.into(),
     };
     (stat.state != 'Z' || stat.threads > 1).then_some(((pid, stat.start), usage))
-}
-
-fn descriptors(pid: i32) -> Option<f64> {
-    let path = format!("/proc/{pid}/fd");
-    // Since Linux 6.2 the size is their number, which spares a long listing.
-    let count = match fs::metadata(&path).ok()?.len() {
-        0 => fs::read_dir(&path).ok()?.count() as u32,
-        size => size as u32,
-    };
-    Some(count.into())
 }
 
 type All = BTreeMap<Identity, Usage>;
@@ -90,18 +79,25 @@ impl Ends {
 pub(crate) struct Processes {
     last: Last<All>,
     ends: Ends,
+    meters: BTreeMap<i32, Meter>,
 }
 
 impl Processes {
     pub(crate) fn read(&mut self, pids: &[i32]) -> BTreeMap<String, Reading> {
-        let all: All = pids.iter().copied().filter_map(usage).collect();
+        let mut earlier = std::mem::take(&mut self.meters);
+        self.meters =
+            pids.iter().map(|pid| (*pid, earlier.remove(pid).unwrap_or_else(|| Meter::new(*pid)))).collect();
+        let all: All =
+            self.meters.iter_mut().filter_map(|(pid, meter)| usage(*pid, &meter.stat().ok()?)).collect();
         let memory = without_inherited(&all, |id| Some(all[id].pages / PAGES_PER_MIB));
-        let open = without_inherited(&all, |(pid, _)| descriptors(*pid));
+        let open = without_inherited(&all, |(pid, _)| self.meters[pid].descriptors().ok().map(f64::from));
         let threads = Some(Reading::Gauge(all.values().map(|one| one.threads).sum()));
         let is_running = !all.is_empty();
         let changes = self.last.advance(all, |old, new, elapsed| {
-            let has_ended =
-                |id: &&Identity| !new.contains_key(id) && usage(id.0).is_none_or(|now| now.0 != **id);
+            let has_ended = |id: &&Identity| {
+                !new.contains_key(id)
+                    && Stat::of(id.0).ok().and_then(|stat| usage(id.0, &stat)).is_none_or(|now| now.0 != **id)
+            };
             let ended = main_processes(old).filter(has_ended).count();
             let begun = main_processes(new).filter(|id| !old.contains_key(id)).count();
             let restarts = self.ends.restarts(Instant::now(), ended, begun);
