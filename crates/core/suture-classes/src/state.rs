@@ -6,6 +6,7 @@
 
 mod callbacks;
 mod callers;
+mod copies;
 mod counts;
 mod effects;
 mod flow;
@@ -35,6 +36,7 @@ pub(crate) fn check(versions: &Versions<'_>, starts: &Starts, findings: &mut Fin
     let program = Program::of(versions);
     new_fields::check(&Analysis::new(&program), starts, findings);
     counts::check(&program, findings);
+    copies::check(&program, findings);
     let mut analysis = Analysis::new(&program);
     let search = results::check(&mut analysis, findings);
     callers::section(&analysis, &search, findings)

@@ -1,6 +1,7 @@
 //! What has changed between two builds, and why that can't go live if it can't.
 
 mod constants;
+mod copies;
 mod counts;
 mod edits;
 pub(crate) mod escapes;

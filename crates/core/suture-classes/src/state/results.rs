@@ -277,7 +277,7 @@ fn may_store(program: &Program<'_>, caller: Id<'_>) -> bool {
 }
 
 /// The methods with other code, and the overrides that only one jar has.
-fn changed_methods<'p>(program: &Program<'p>) -> BTreeSet<Id<'p>> {
+pub(super) fn changed_methods<'p>(program: &Program<'p>) -> BTreeSet<Id<'p>> {
     let mut all = BTreeSet::new();
     for (old, new) in program.versions.changed_pairs() {
         for (class, other, side) in [(old, new, Side::New), (new, old, Side::Old)] {

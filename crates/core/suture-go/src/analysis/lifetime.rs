@@ -116,6 +116,21 @@ impl<'a, 'd> Search<'a, 'd> {
         search.finish()
     }
 
+    /// The places that keep the objects whose pointers these steps of a function find in these places.
+    pub(crate) fn owners(
+        analysis: &'a Analysis<'a, 'd>,
+        function: Id,
+        pointers: &[(usize, Place)],
+    ) -> Vec<Keeper> {
+        let mut search = Self { analysis, open: VecDeque::new(), found: Vec::new(), start: function };
+        let context = Context::start(function, Change::Computed)
+            .doubtful_if(names::is_standard(analysis.name(function)));
+        for (at, place) in pointers {
+            search.add(&context, Lead::Behind(*at, *place));
+        }
+        search.finish()
+    }
+
     fn finish(mut self) -> Vec<Keeper> {
         let mut seen = HashSet::new();
         while let Some((context, lead)) = self.open.pop_front() {

@@ -6,7 +6,7 @@ use suture_delta::go::OldCode;
 use suture_delta::report::AlreadyRun;
 
 use super::edits::{Edit, Edits};
-use super::repairs;
+use super::{copies, repairs};
 use crate::analysis::{Analysis, Change, Input, Keeper, Output, Root, Search, Sink, reach};
 use crate::arch::PASSED;
 use crate::link_map::{Id, Kind};
@@ -111,10 +111,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
             found = Search::keepers(old, before, &outputs);
         }
     }
-    let dropped = outputs.iter().filter(|(output, _)| is_dropped_copy(edits, edit, output));
-    found.extend(
-        dropped.filter_map(|(store, _)| serving_owner(old, (before, store.at))).map(Keeper::Function),
-    );
+    found.extend(copies::keepers(edits, edit, outputs.iter().map(|(output, _)| *output)));
     let mut keepers: Vec<_> = found.into_iter().map(|keeper| (old, keeper)).collect();
     if !runs.roots.is_empty() || old.is_guarded(before) {
         let is_added = |output: &&Output<'_>| {
@@ -167,43 +164,15 @@ fn outdated<'e, 'd>(
         Sink::Result(_) if output.is_among(after) => {
             Some(if can_fail { Change::Checked } else { Change::Chosen })
         }
+        _ if copies::is_dropped(edits, edit, output) => Some(Change::Computed),
         _ if output.is_among(after) => None,
         Sink::Argument(..) | Sink::Indirect(..) if after.iter().all(|other| other.sink != output.sink) => {
             None
         }
-        Sink::Field(_) if !is_setting(old, function, output) && !is_dropped_copy(edits, edit, output) => None,
+        Sink::Field(_) if !is_setting(old, function, output) => None,
         _ => Some(Change::Computed),
     };
     before.iter().filter_map(|output| Some((output, change(output)?))).collect()
-}
-
-/// Whether a store keeps an input of its function, such as a password, and the fix no longer sets that field.
-fn is_dropped_copy(edits: &Edits<'_, '_>, edit: &Edit<'_>, store: &Output<'_>) -> bool {
-    let [old, new] = &edits.sides;
-    let sets_it = |outputs: &[Output<'_>]| outputs.iter().any(|other| other.sink == store.sink);
-    let is_new_helper = |id: &Id| {
-        new.is_function(*id) && old.targets(edit.ids[0]).all(|known| old.name(known) != new.name(*id))
-    };
-    matches!(store.sink, Sink::Field(_))
-        && store.inputs.iter().any(|input| matches!(input, Input::Parameter(_)))
-        && !sets_it(&edit.outputs[1])
-        && !new.targets(edit.ids[1]).filter(is_new_helper).any(|helper| sets_it(&new.outputs(helper)))
-}
-
-/// The function whose serving loop passes down the object of a store, which then lives as long as a connection.
-fn serving_owner(old: &Analysis<'_, '_>, (function, at): (Id, usize)) -> Option<Id> {
-    let origins = |(id, at, place)| old.body(id).origins(at, place).into_iter();
-    let (base, _) = old.body(function).steps[at].pointer?;
-    let uses = reach([(function, at, base)], usize::MAX, |used| {
-        let parameters = origins(used).filter(|(origin, place)| origin.is_none() && PASSED.contains(place));
-        parameters
-            .flat_map(move |(_, place)| old.sites(used.0).into_iter().map(move |(id, at)| (id, at, place)))
-    });
-    uses.into_iter().find_map(|used @ (id, at, _)| {
-        let serving = old.serving(id);
-        let is_older = origins(used).any(|(origin, _)| origin.is_none_or(|made| !serving.contains(&made)));
-        (serving.contains(&at) && is_older).then_some(id)
-    })
 }
 
 /// Whether the new function makes the same store in a helper that the old one had inlined.

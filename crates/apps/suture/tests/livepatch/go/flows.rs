@@ -203,6 +203,42 @@ fn deep_old_results_are_followed_in_the_oldest_go() {
     flows(DEBIAN);
 }
 
+/// Only `helped` still makes its copy.
+const COPIES: &str = r#"package main
+import ("bufio"; "os"; "strings")
+type user struct{ claim, granted, pending int; shown string; name [32]byte; group *user; list []int; known map[string]int }
+var kept, line = &user{}, ""
+func grant(u *user, n int) { u.granted = n }
+func appended(u *user, n int) { u.claim = n; «u.list = append(u.list, n)|» }
+func cleared(u *user, n int) { u.claim = n; u.granted = «n|0» }
+func cloned(u *user, text string) { u.claim++; «u.shown = strings.Clone(text)|» }
+func copied(u *user, text string) { u.claim++; «copy(u.name[:], text)|» }
+func mapped(u *user, n int) { u.claim = n; «u.known[line] = n|» }
+func masked(u *user, n int) { u.granted = n« | & 7» }
+func moved(u *user, n int) { «u.granted|u.pending» = n }
+func nested(u *user, n int) { u.granted = n; «u.group.granted = n|» }
+func other(u *user, n, proof int) { u.granted = «n|proof» }
+func set(u *user, n int) { u.claim = n; «grant(u, n)|» }
+func helped(u *user, n int) { «u.granted = n|grant(u, n)» }
+func answer(n int) {
+	appended(kept, n); cleared(kept, n); cloned(kept, line); copied(kept, line); mapped(kept, n)
+	masked(kept, n); other(kept, n, 1); moved(kept, n); nested(kept, n); set(kept, n); helped(kept, n)
+}
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { line = lines.Text(); answer(len(strings.Clone(line))) } }
+"#;
+
+#[test]
+fn a_copy_that_the_fix_drops_stays_in_live_objects() {
+    let expected =
+        ["appended", "cleared", "cloned", "copied", "mapped", "masked", "moved", "nested", "other", "set"];
+    let (_, built) = changed(INSTALLED, COPIES, "");
+    assert_eq!(
+        listed(&built, "already_run", &["function"]),
+        expected.map(|name| format!("main.{name}")),
+        "{built:?}"
+    );
+}
+
 /// `clamp`, `extended` and the shadow field of `conn` are harmless.
 const MEANINGS: &str = r#"package main
 import ("os"; "reflect"; «|"example.org/own/shadow"»)

@@ -363,3 +363,42 @@ fn new_code_is_checked_against_the_jars_and_modules_of_the_process() {
     pair.diff();
     refused(&pair, &["apply"], &target, "order", "app.Heir.hook");
 }
+
+/// Only `helped` still makes its copy, and nothing reads the field of `unread`.
+const COPIES: &str = r"
+// app/User
+class User {
+    int claim, granted, role, level, pending, spare; String shown; User group;
+    final char[] name = new char[8]; final int[] rights = new int[8]; final List<Integer> list = new ArrayList<>();
+    void grant(int n) { role = n; }
+    void added(int n) { claim = n; «list.add(n);|» }
+    void cleared(int n) { level = «n|0»; }
+    void copied(char[] text) { «System.arraycopy(text, 0, name, 0, 2);|» }
+    void element(int n) { «rights[0] = n;|» }
+    void masked(int n) { level = n«| & 7»; }
+    void moved(int n) { «granted|pending» = n; }
+    void nested(int n) { «group.pending = n;|» }
+    void other(int n, int proof) { level = «n|proof»; }
+    void passed(int n) { «grant(n);|» }
+    void trimmed(String text) { «shown = text.trim();|» }
+    void helped(int n) { «role = n|grant(n)»; }
+    void unread(int n) { «spare = n;|» }
+    public String toString() { return shown + granted + role + level + pending + name.length + rights.length + list; }
+}
+";
+
+#[test]
+fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
+    let pair = jars(&format!("{MAIN}{COPIES}"), 8);
+    pair.diff();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    target.ask("User");
+    done(&pair, &["apply"], &target);
+    done(&pair, &["toggle", "disable"], &target);
+    target.ask("keep User");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(
+        already_run(&pair, &target).replace("User.", ""),
+        "added cleared copied element masked moved nested other passed trimmed"
+    );
+}

@@ -42,6 +42,18 @@ impl Write {
             && pointers(&self.base) <= POINTERS_MAX
     }
 
+    /// Whether it stores another or a filtered value where the `earlier` write has stored an argument as it came.
+    fn alters(&self, earlier: &Self) -> bool {
+        let [was, is] = [earlier, self].map(|write| {
+            write.value.iter().filter(|source| !matches!(source, Source::Slot(_))).collect::<Vec<_>>()
+        });
+        matches!(was[..], [Source::Argument(_)])
+            && !is.is_empty()
+            && is != was
+            && self.len.is_some()
+            && self.len == earlier.len
+    }
+
     fn may_be_copy(&self) -> bool {
         self.value.is_empty() || !self.value.iter().all(is_constant)
     }
@@ -171,7 +183,7 @@ pub(super) fn dropped(phases: &Phases<'_, '_>, old: Version<'_, '_>, new: Versio
             lost.retain(|(was, object, offset)| {
                 // A fix of a bound may fill the same buffer from another offset, or by a call.
                 let may_overlap = was.is_indexed || is.is_indexed || is.len.is_none() && was.len.is_some();
-                *object != written || !(bytes.contains(offset) || is_new && may_overlap)
+                *object != written || is.alters(was) || !(bytes.contains(offset) || is_new && may_overlap)
             });
         }
     }

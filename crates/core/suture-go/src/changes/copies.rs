@@ -1,0 +1,149 @@
+//! Finds input that only the old version of a function copies into an object, such as a password or a right.
+
+use super::edits::{Edit, Edits};
+use crate::analysis::{Analysis, Body, Input, Keeper, Output, Search, Sink, reach};
+use crate::arch::{Action, PASSED, Place};
+use crate::link_map::Id;
+use crate::names;
+
+/// How a store finds its object. Stores with the same offset set different things if that differs.
+#[derive(PartialEq)]
+enum Route {
+    Parameter,
+    MapEntry,
+    Other,
+}
+
+fn route(body: &Body<'_>, store: usize) -> Route {
+    let origins = body.steps[store].pointer.map(|(base, _)| body.origins(store, base)).unwrap_or_default();
+    if origins.iter().any(|(origin, _)| origin.is_none()) {
+        Route::Parameter
+    } else if origins
+        .iter()
+        .filter_map(|origin| origin.0)
+        .any(|at| body.callee(at).starts_with("runtime.mapassign"))
+    {
+        Route::MapEntry
+    } else {
+        Route::Other
+    }
+}
+
+/// Whether a step stores a parameter itself, and nothing that is loaded or computed from it.
+fn is_parameter(body: &Body<'_>, at: usize) -> bool {
+    let step = &body.steps[at];
+    step.action == Action::Store
+        && step.reads.iter().flat_map(|place| body.origins(at, *place)).all(|(origin, _)| origin.is_none())
+}
+
+/// The functions that only the new version calls.
+fn new_helpers(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<Id> {
+    let [old, new] = &edits.sides;
+    let is_new = |id: &Id| {
+        new.is_function(*id) && old.targets(edit.ids[0]).all(|known| old.name(known) != new.name(*id))
+    };
+    new.targets(edit.ids[1]).filter(is_new).collect()
+}
+
+/// Whether a store or the call of a setter keeps an input of its function, and the fix no longer puts it there.
+pub(super) fn is_dropped(edits: &Edits<'_, '_>, edit: &Edit<'_>, output: &Output<'_>) -> bool {
+    let [old, new] = &edits.sides;
+    if !output.inputs.iter().any(|input| matches!(input, Input::Parameter(_))) {
+        return false;
+    }
+    let (before, after) = (old.body(edit.ids[0]), new.body(edit.ids[1]));
+    let mut sinks = vec![output.sink];
+    match output.sink {
+        Sink::Field(_) => {}
+        Sink::Argument(name, place) if place != PASSED[0] && !names::is_runtime(name) => {
+            if edit.outputs[1].iter().any(|other| other.sink == output.sink) {
+                return false;
+            }
+            let is_it =
+                |input: &Input<'_>| matches!(input, Input::Parameter(index) if PASSED[*index] == place);
+            let sets = |store: &Output<'_>| {
+                matches!(store.sink, Sink::Field(_))
+                    && store.inputs.len() == 1
+                    && store.inputs.iter().all(is_it)
+            };
+            let setter = before.target(output.at).filter(|_| !names::is_standard(name));
+            sinks.extend(
+                setter.into_iter().flat_map(|id| old.outputs(id)).filter(sets).map(|store| store.sink),
+            );
+            if sinks.len() == 1 && !name.ends_with(").Store") {
+                return false;
+            }
+        }
+        _ => return false,
+    }
+    let replaces = |other: &Output<'_>| {
+        sinks.contains(&other.sink)
+            && !other.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)))
+    };
+    // A parameter that was stored as it came may give way to another one, or to a filtered value.
+    let is_altered = |other: &Output<'_>| {
+        output.inputs.len() == 1 && other.inputs != output.inputs && is_parameter(&before, output.at)
+    };
+    let is_same = |other: &Output<'_>| {
+        replaces(other)
+            && !is_altered(other)
+            && (other.sink != output.sink || route(&before, output.at) == route(&after, other.at))
+    };
+    !edit.outputs[1].iter().any(is_same)
+        && !new_helpers(edits, edit).into_iter().any(|helper| new.outputs(helper).iter().any(replaces))
+}
+
+/// The keepers of dropped copies that a [`Search`] from the `outdated` outputs doesn't find.
+pub(super) fn keepers<'o, 'd: 'o>(
+    edits: &Edits<'_, 'd>,
+    edit: &Edit<'d>,
+    outdated: impl Iterator<Item = &'o Output<'d>>,
+) -> Vec<Keeper> {
+    let ([old, new], [before, after]) = (&edits.sides, edit.ids);
+    let body = old.body(before);
+    let mut arrays = array_copies(old, before);
+    if !arrays.is_empty() {
+        let functions = new_helpers(edits, edit).into_iter().chain([after]);
+        let remaining: usize = functions.map(|id| moves(&new.body(id)).count()).sum();
+        if remaining >= moves(&body).count() || array_copies(new, after).len() >= arrays.len() {
+            arrays.clear();
+        }
+    }
+    let stores = outdated.filter(|output| is_dropped(edits, edit, output));
+    let stores =
+        stores.map(|output| (output.at, body.steps[output.at].pointer.map_or(PASSED[0], |(base, _)| base)));
+    let served = stores.chain(arrays.clone()).filter_map(|(at, base)| serving_owner(old, (before, at, base)));
+    served.map(Keeper::Function).chain(Search::owners(old, before, &arrays)).collect()
+}
+
+fn moves(body: &Body<'_>) -> impl Iterator<Item = usize> {
+    body.calls().filter(|at| body.callee(*at) == "runtime.memmove")
+}
+
+/// For each `copy` into a field of a parameter, the step that finds the field, and the place of that parameter.
+fn array_copies(analysis: &Analysis<'_, '_>, function: Id) -> Vec<(usize, Place)> {
+    let body = analysis.body(function);
+    let of_parameter = |call| {
+        let [(Some(at), _)] = body.origins(call, PASSED[0])[..] else { return None };
+        let step =
+            Some(&body.steps[at]).filter(|step| step.action != Action::Call && step.reads.len() <= 1)?;
+        let base = step.pointer.map(|(base, _)| base).or(step.reads.first().copied())?;
+        body.origins(at, base).iter().all(|(origin, _)| origin.is_none()).then_some((at, base))
+    };
+    moves(&body).filter_map(of_parameter).collect()
+}
+
+/// The function whose serving loop passes down the object that a step uses, which then lives as long as a connection.
+fn serving_owner(old: &Analysis<'_, '_>, first: (Id, usize, Place)) -> Option<Id> {
+    let origins = |(id, at, place)| old.body(id).origins(at, place).into_iter();
+    let uses = reach([first], usize::MAX, |used| {
+        let parameters = origins(used).filter(|(origin, place)| origin.is_none() && PASSED.contains(place));
+        parameters
+            .flat_map(move |(_, place)| old.sites(used.0).into_iter().map(move |(id, at)| (id, at, place)))
+    });
+    uses.into_iter().find_map(|used @ (id, at, _)| {
+        let serving = old.serving(id);
+        let is_older = origins(used).any(|(origin, _)| origin.is_none_or(|made| !serving.contains(&made)));
+        (serving.contains(&at) && is_older).then_some(id)
+    })
+}
