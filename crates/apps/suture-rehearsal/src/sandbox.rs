@@ -234,10 +234,7 @@ impl Setup<'_> {
         let mut bwrap = Command::new(if self.system.is_some() { "unshare" } else { "bwrap" });
         bwrap.env_clear().envs([("PATH", PATH), ("HOME", DIRECTORY)]).current_dir("/");
         if let Some(system) = self.system {
-            bwrap
-                .args(["--mount", "sh", "-c", AS_NOBODY])
-                .arg(system)
-                .args(["--cap-add", "CAP_NET_BIND_SERVICE"]);
+            bwrap.args(["--mount", "sh", "-c", AS_NOBODY]).arg(system);
         } else if suture_os::process::effective_uid() == 0 {
             bwrap.uid(NOBODY).gid(NOBODY);
         }
@@ -265,7 +262,9 @@ impl Setup<'_> {
         let space = self.space().to_string();
         let empty = ["--size", &space, "--tmpfs"];
         bwrap.args(empty).args(["/", "--proc", "/proc"]);
-        if self.system.is_some() {
+        // Packages and full updates run with the settings of the real service, and so on its ports.
+        if self.system.is_some() || !self.replaced.is_empty() {
+            bwrap.args(["--cap-add", "CAP_NET_BIND_SERVICE"]);
             // For `--dev`, bubblewrap makes a second user namespace. No capability there opens a low port.
             for device in ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"] {
                 bwrap.args(["--dev-bind", device, device]);

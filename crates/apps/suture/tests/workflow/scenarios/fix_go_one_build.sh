@@ -35,6 +35,6 @@ start goserver
 
 exits 3 suture fix goserver --yes --probation 1s --json
 states patched open
-json '.updates[0].fates["CVE-2099-0002"].why | contains("resets")'
+json '.updates[0].fates["CVE-2099-0002"].why | contains("resets") and contains("names no package and no commit")'
 [ "$(grep -c 'building with [0-9]' <<< "$ERRORS")" = 1 ]
 answers new

@@ -10,7 +10,11 @@ package answer
 
 import ("syscall"; "example.org/words")
 
-func init() { if $2 { syscall.Exit(1) } }
+// It needs a low port, also in a rehearsal.
+func init() {
+	socket, _ := syscall.Socket(syscall.AF_INET, syscall.SOCK_DGRAM, 0)
+	if $2 || syscall.Bind(socket, &syscall.SockaddrInet4{Port: 953, Addr: [4]byte{127, 0, 0, 1}}) != nil { syscall.Exit(1) }
+}
 func Text() string { return words.Text() }
 END
   advisory CVE-2099-0001 Go example.org/answer 0 "${1#v}"
