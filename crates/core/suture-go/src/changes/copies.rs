@@ -76,9 +76,12 @@ pub(super) fn is_dropped(edits: &Edits<'_, '_>, edit: &Edit<'_>, output: &Output
         }
         _ => return false,
     }
+    // A constant clears a copy. The length that `append` raises by one may be known to the compiler.
+    let is_count = output.inputs.contains(&Input::Number(1));
     let replaces = |other: &Output<'_>| {
         sinks.contains(&other.sink)
-            && !other.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)))
+            && (!other.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)))
+                || is_count && !other.inputs.is_empty())
     };
     // A parameter that was stored as it came may give way to another one, or to a filtered value.
     let is_altered = |other: &Output<'_>| {

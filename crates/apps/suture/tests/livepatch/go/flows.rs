@@ -203,7 +203,7 @@ fn deep_old_results_are_followed_in_the_oldest_go() {
     flows(DEBIAN);
 }
 
-/// Only `helped` still makes its copy.
+/// Only `helped` and `gathered` still make their copies.
 const COPIES: &str = r#"package main
 import ("bufio"; "os"; "strings")
 type user struct{ claim, granted, pending int; shown string; name [32]byte; group *user; list []int; known map[string]int }
@@ -219,10 +219,12 @@ func moved(u *user, n int) { «u.granted|u.pending» = n }
 func nested(u *user, n int) { u.granted = n; «u.group.granted = n|» }
 func other(u *user, n, proof int) { u.granted = «n|proof» }
 func set(u *user, n int) { u.claim = n; «grant(u, n)|» }
+func gather(u *user, n int) { if len(u.list) == 0 { u.list = append(u.list, 0) }; u.list[len(u.list)-1] = n }
+func gathered(u *user, n int) { «u.list = append(u.list, n)|gather(u, n)» }
 func helped(u *user, n int) { «u.granted = n|grant(u, n)» }
 func answer(n int) {
 	appended(kept, n); cleared(kept, n); cloned(kept, line); copied(kept, line); mapped(kept, n)
-	masked(kept, n); other(kept, n, 1); moved(kept, n); nested(kept, n); set(kept, n); helped(kept, n)
+	masked(kept, n); other(kept, n, 1); moved(kept, n); nested(kept, n); set(kept, n); helped(kept, n); gathered(kept, n)
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { line = lines.Text(); answer(len(strings.Clone(line))) } }
 "#;
