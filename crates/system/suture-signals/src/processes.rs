@@ -1,7 +1,6 @@
 //! What the processes of a service use, from `/proc`.
 
 use std::collections::{BTreeMap, VecDeque};
-
 use std::time::{Duration, Instant};
 
 use suture_fleet_api::signal::Reading;

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use iced_x86::Mnemonic;
+
 use super::graph::Site;
 use super::kept::{Holder, Product, Search};
 use super::library;
@@ -15,8 +17,8 @@ const OLD_CALLEES_MAX: u32 = 1;
 const NEW_CALLEES_MAX: u32 = 2;
 /// One instruction may write several members of this size, in bytes.
 const MEMBER_LEN: usize = 4;
-/// A pointer with more origins is a cursor in a buffer, whose offset says nothing.
-const POINTERS_MAX: usize = 3;
+/// An address that comes from more pointers or numbers is a cursor in a buffer, whose offset says nothing.
+const ORIGINS_MAX: usize = 3;
 
 /// A sink, and whether a pointer in it leads on to the written memory.
 type Object = (Sink, bool);
@@ -30,16 +32,22 @@ struct Write {
     len: Option<i64>,
     /// Whether the place varies, as that of an element does.
     is_indexed: bool,
+    /// Whether it adds to a sum, or is made by a callee that is no setter.
+    is_work: bool,
     value: Value,
 }
 
 impl Write {
     /// Whether it keeps input in a member, and is no counter. A vector may hold both.
     fn is_copy(&self) -> bool {
+        let steps = self.base.iter().filter(|source| matches!(source, Source::Number(_))).count();
         let is_single = self.len.is_some_and(|len| len <= 8);
         let is_own = self.base.contains(&Source::Result(self.site));
-        !(self.value.iter().all(is_constant) || is_single && self.value.iter().any(is_constant) || is_own)
-            && pointers(&self.base) <= POINTERS_MAX
+        !(self.value.iter().all(is_constant)
+            || is_single && self.value.iter().any(is_constant)
+            || is_own
+            || self.is_work)
+            && pointers(&self.base).max(steps) <= ORIGINS_MAX
     }
 
     /// Whether it stores another or a filtered value where the `earlier` write has stored an argument as it came.
@@ -97,6 +105,11 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
             offset: store.offset,
             len: Some(graph.code[store.site].memory_size().size() as i64),
             is_indexed: !store.index.is_empty(),
+            is_work: store.is_update()
+                || matches!(
+                    graph.code[store.site].mnemonic(),
+                    Mnemonic::Inc | Mnemonic::Dec | Mnemonic::Add | Mnemonic::Sub
+                ),
             value: store.value.clone(),
         });
     }
@@ -105,7 +118,8 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
         let name = program.callee(function, site);
         if library::copies(name) || library::inserts(name) || library::assigns_string(name) {
             let (base, value) = (call.arguments[0].clone(), call.arguments[1..4].concat());
-            found.push(Write { site, base, offset: 0, len: None, is_indexed: false, value });
+
+            found.push(Write { site, base, offset: 0, len: None, is_indexed: false, is_work: false, value });
         } else if let Some(callee) = program.local_callee(function, site)
             && levels > 0
             && follows(site)
@@ -120,6 +134,8 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
                     site,
                     base: in_caller(&inner.base),
                     value: in_caller(&inner.value),
+                    is_work: inner.is_work
+                        || !matches!(inner.value.iter().min(), Some(Source::Argument(_) | Source::Result(_))),
                     ..inner
                 });
             }
@@ -168,6 +184,12 @@ pub(super) fn dropped(phases: &Phases<'_, '_>, old: Version<'_, '_>, new: Versio
         known.insert((object, bytes.start, was.len));
         lost.extend(bytes.step_by(MEMBER_LEN).filter(|_| was.is_copy()).map(|offset| (was, object, offset)));
     }
+    let printed = |version: Version<'_, '_>| {
+        version.program.graph(version.function).calls.keys().filter(|site| prints(version, **site)).count()
+    };
+    if printed(new) >= printed(old) {
+        lost.retain(|(was, ..)| !prints(old, was.site));
+    }
     for is_own in [true, false] {
         if lost.is_empty() {
             return None;
@@ -191,4 +213,10 @@ pub(super) fn dropped(phases: &Phases<'_, '_>, old: Version<'_, '_>, new: Versio
     lost.iter().find_map(|(was, _, offset)| {
         search.behind(old.function, was.site, (&was.base, *offset), Product::Object, 0)
     })
+}
+
+/// Whether a call formats a text. Its arguments may go on the stack, after which slots can't be traced.
+fn prints(version: Version<'_, '_>, site: Site) -> bool {
+    let name = version.program.callee(version.function, site);
+    library::copies(name) && name.contains("printf")
 }
