@@ -101,7 +101,8 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     refusals.extend(never_returns.refusals);
     report.notes.extend(never_returns.notes);
     if refusals.is_empty() {
-        let found = old_state::compare(&same, &mut work.changed, &overwritten, options);
+        let found =
+            old_state::compare(&same, &mut work.changed, &overwritten, &layouts.transient.users, options);
         (report.already_run, refusals) = (found.already_run, found.refusals);
     }
     let base = if options.below.is_empty() || !refusals.is_empty() {

@@ -71,3 +71,10 @@ fn the_types_of_a_new_derive_change_no_others() {
     assert_eq!(pair.operate(&["apply"], &target, &LONG).outcome(), "done");
     assert_eq!(target.ask("1"), "15");
 }
+
+#[test]
+fn the_loop_of_a_replaced_owner_keeps_no_old_results() {
+    let report = Pair::build_rust("rust/transient_parser.rs", "-O -C codegen-units=1").diff();
+    assert!(report["notes"].to_string().contains("no value of it outlives a call"), "{report}");
+    assert_eq!(report["already_run"], Value::Null);
+}

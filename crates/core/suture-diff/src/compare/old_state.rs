@@ -60,6 +60,7 @@ pub(super) fn compare(
     same: &Same<'_, '_, '_>,
     changed: &mut Vec<Changed>,
     overwritten: &[(EntityId, EntityId)],
+    transient_users: &BTreeSet<EntityId>,
     options: &Options,
 ) -> OldState {
     let mut found = OldState::default();
@@ -67,7 +68,8 @@ pub(super) fn compare(
         return found;
     }
     let (old, new) = (Program::new(same.old, same.debug.old), Program::new(same.new, same.debug.new));
-    let (phases, to_old) = (Phases::new(&old, &|_| true), |id| same.pairs.old_of(id));
+    let (mut phases, to_old) = (Phases::new(&old, &|_| true), |id| same.pairs.old_of(id));
+    phases.vacated = vacated(&old, transient_users.iter().copied().filter_map(to_old).collect(), changed);
     let versions = |(before, after, _): &Changed| Change {
         phases: &phases,
         old: Version { program: &old, function: *before, to_old: &Some },
@@ -136,6 +138,27 @@ pub(super) fn compare(
     changed.sort_by_key(|(_, id, _)| *id);
     changed.dedup_by_key(|(_, id, _)| *id);
     found
+}
+
+/// Those of the `functions` that are replaced, or that run only below such a one.
+fn vacated(
+    old: &Program<'_, '_>,
+    mut functions: BTreeSet<EntityId>,
+    changed: &[Changed],
+) -> BTreeSet<EntityId> {
+    let replaced: BTreeSet<_> = changed.iter().map(|(id, ..)| *id).collect();
+    loop {
+        let is_below = |id: EntityId| {
+            let calls = |user| functions.contains(&user) && !old.graph(user).calls_of(id).is_empty();
+            !old.is_exported(id) && old.index().users(id).next().is_some() && old.index().users(id).all(calls)
+        };
+        let rest: BTreeSet<_> =
+            functions.iter().copied().filter(|id| replaced.contains(id) || is_below(*id)).collect();
+        if rest.len() == functions.len() {
+            return rest;
+        }
+        functions = rest;
+    }
 }
 
 /// New code may run before a `suture_post_apply` hook does, so only what is `prepared` earlier has a value.

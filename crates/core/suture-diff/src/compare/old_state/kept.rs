@@ -209,11 +209,12 @@ impl<'a, 'd> Search<'a, 'd> {
                 .chain(calls.map(|(at, _)| *at));
             writers.any(|writer| !sites.contains(&writer) && graph.after(writer)[site])
         };
-        program.loops(function).iter().any(|sites| {
-            sites.contains(&site)
-                && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
-                && pointer.iter().any(|source| is_older(source, sites))
-        })
+        !self.phases.vacated.contains(&function)
+            && program.loops(function).iter().any(|sites| {
+                sites.contains(&site)
+                    && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
+                    && pointer.iter().any(|source| is_older(source, sites))
+            })
     }
 
     /// The variable behind a pointer, also if a look-up in that variable has returned the pointer.
@@ -269,7 +270,7 @@ impl<'a, 'd> Search<'a, 'd> {
                         && !sites.contains(&origin)
                         && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
                 };
-                if program.loops(function).iter().any(serves)
+                if !self.phases.vacated.contains(&function) && program.loops(function).iter().any(serves)
                     || program.callee(function, *site) == "pthread_create" && number == 3
                     || self.phases.at(function, *site, Paths::All) == Some(Phase::Main)
                         && program.waits(function, *site, Wait::EventOrInput)

@@ -40,6 +40,8 @@ const LAZY_DEPTH_MAX: u32 = 1;
 
 pub(super) struct Phases<'a, 'd> {
     pub(super) program: &'a Program<'a, 'd>,
+    /// The users of transient types that have no frames at the switch, so that their loops keep nothing.
+    pub(super) vacated: BTreeSet<EntityId>,
     /// Whether the process has a guard or an initialiser already. One that the patch adds has yet to run.
     is_live: &'a dyn Fn(EntityId) -> bool,
     first: Vec<EntityId>,
@@ -52,7 +54,16 @@ pub(super) struct Phases<'a, 'd> {
 impl<'a, 'd> Phases<'a, 'd> {
     pub(super) fn new(program: &'a Program<'a, 'd>, is_live: &'a dyn Fn(EntityId) -> bool) -> Self {
         let (first, once) = (first_functions(program.side), std::cell::OnceCell::new());
-        Self { program, is_live, first, known: Memo::new(), regions: Memo::new(), awaited: Memo::new(), once }
+        Self {
+            program,
+            vacated: BTreeSet::new(),
+            is_live,
+            first,
+            known: Memo::new(),
+            regions: Memo::new(),
+            awaited: Memo::new(),
+            once,
+        }
     }
 
     /// The phase of a function, if it runs early.
