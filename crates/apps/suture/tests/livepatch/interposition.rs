@@ -31,7 +31,7 @@ impl Names {
                 let (weight, scale, limit) = (x + self.weight, x * 2, x % 3 + 1);
                 let tabled = if x % 2 == 0 { weight } else { scale };
                 format!(
-                    "new count {} limit {limit} weight {weight} scale {scale} taken {weight} same 1 tabled {tabled}",
+                    "new {x} count {} limit {limit} weight {weight} scale {scale} taken {weight} same 1 tabled {tabled}",
                     self.count
                 )
             } else {
@@ -192,7 +192,7 @@ fn a_thread_local_variable_of_the_same_name_is_not_passed_over() {
     let mut mine = 50;
     go_through(&pair, &mut target, |target, _, is_new| {
         mine += i32::from(is_new);
-        let answer = if is_new { format!("11 new mine {mine}") } else { "7 old 3 1".to_owned() };
+        let answer = if is_new { format!("13 new 3 mine {mine}") } else { "7 old 3 1".to_owned() };
         assert_eq!(target.ask("3"), answer);
     });
 }
@@ -210,7 +210,7 @@ fn objects_of_a_class_have_the_table_that_the_process_uses() {
         let mut target = pair.start_host(CLASSES, &format!("{host} -DHOST"));
         assert_eq!(target.ask("4"), "7 old 4 1");
         go_through(&pair, &mut target, |target, _, is_new| {
-            assert_eq!(target.ask("4"), if is_new { "21 new 16 same 1 alike 1" } else { "7 old 4 1" });
+            assert_eq!(target.ask("4"), if is_new { "23 new 4 16 same 1 alike 1" } else { "7 old 4 1" });
         });
     }
 }
@@ -235,7 +235,7 @@ fn a_variable_shared_with_another_module_is_not_duplicated() {
         }
         if is_new {
             value += 1;
-            assert_eq!(target.ask("4"), format!("21 new {} same 1 alike 1", 16 + value));
+            assert_eq!(target.ask("4"), format!("23 new 4 {} same 1 alike 1", 16 + value));
         } else {
             assert_eq!(target.ask("4"), "7 old 4 1");
         }

@@ -1,6 +1,6 @@
-//! Finds input that only the old version of a method copies into a field, such as a password or a right.
+//! Finds input and flags that only the old version of a method puts into a field, such as a password or a right.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Instruction, shown};
@@ -16,6 +16,10 @@ use crate::names;
 
 /// In so many levels of callees, the new version may make the copy instead.
 const CALLEES_MAX: usize = 3;
+/// In instructions.
+const SETTER_LEN_MAX: usize = 8;
+const IOR: u8 = 0x80;
+const LOR: u8 = 0x81;
 
 /// An instruction that sets a field, or adds to the array or collection in it.
 struct Write<'p> {
@@ -23,6 +27,37 @@ struct Write<'p> {
     field: Id<'p>,
     /// The nodes of the value.
     value: Vec<usize>,
+}
+
+/// Where a stored value comes from, in the terms of the changed method.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Origin {
+    Parameter(usize),
+    Field(String),
+    Literal,
+    Computed,
+}
+
+/// A method and its arguments, which the changed method itself lacks.
+type Call<'p> = (Id<'p>, Option<Vec<Origin>>);
+
+impl Origin {
+    /// Another or a filtered value is no replacement for input that was stored as it came.
+    fn replaces(&self, earlier: &Self) -> bool {
+        match earlier {
+            Self::Literal => true,
+            Self::Computed => *self != Self::Literal,
+            _ => self == earlier,
+        }
+    }
+}
+
+impl Write<'_> {
+    fn origin(&self, flow: &Flow<'_>, passed: Option<&[Origin]>) -> Origin {
+        let found = origin(flow, &self.value, passed);
+        let is_field = matches!(flow.instructions[self.place], Instruction::Member(PUTFIELD | PUTSTATIC, _));
+        if is_field || found == Origin::Literal { found } else { Origin::Computed }
+    }
 }
 
 pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
@@ -52,38 +87,41 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         !matches!(flow.instructions[place], Instruction::Member(PUTSTATIC, _))
             && flow.operand(place, 0).iter().all(is_new)
     };
+    let is_kept = |flow: &Flow<'_>, write: &Write<'_>| is_input(flow, write) || is_flag(flow, write);
     let own = writes(program, Side::Old, &flow).into_iter();
-    let own = own.filter(|write| is_input(&flow, write) && !is_in_new_object(write.place));
-    // For each field, the parameter that it gets as it came. Another or a filtered value is no replacement for that.
-    let mut lost: BTreeMap<_, _> = own.map(|write| (write.field, parameter(&flow, &write))).collect();
-    let mut level = BTreeSet::from_iter(program.resolve(Side::New, method));
+    let own = own.filter(|write| is_kept(&flow, write) && !is_in_new_object(write.place));
+    let mut lost: BTreeSet<_> = own.map(|write| (write.field, write.origin(&flow, None))).collect();
+    let mut level = BTreeSet::from_iter(program.resolve(Side::New, method).map(|id| (id, None)));
     let still_called = callees(program, &level);
-    for (place, callee) in calls(program, Side::Old, &flow) {
-        if !still_called.contains(&callee)
-            && !flow.is_constant(place)
-            && !is_in_new_object(place)
+    let called = calls(program, Side::Old, &flow);
+    for (place, callee) in called.iter().copied().filter(|(place, _)| !is_in_new_object(*place)) {
+        let is_short = program
+            .method(Side::Old, callee)
+            .and_then(|found| found.code.as_ref())
+            .is_some_and(|code| code.instructions.len() <= SETTER_LEN_MAX);
+        if (is_short || still_called.iter().all(|(id, _)| *id != callee))
             && let Some(setter) = program.flow(Side::Old, callee)
         {
-            let is_parameter =
-                |write: &Write<'_>| write.value.iter().any(|node| *node >= setter.instructions.len());
-            lost.extend(
-                writes(program, Side::Old, &setter)
-                    .into_iter()
-                    .filter(is_parameter)
-                    .map(|write| (write.field, None)),
-            );
+            let is_set = |write: &Write<'_>| {
+                write.value.iter().any(|node| *node >= setter.instructions.len())
+                    || is_short && is_kept(&setter, write)
+            };
+            let passed = arguments(&flow, place, None);
+            let set = writes(program, Side::Old, &setter).into_iter().filter(is_set);
+            lost.extend(set.map(|write| (write.field, write.origin(&setter, Some(&passed)))));
         }
     }
-    for depth in 0..=CALLEES_MAX {
-        for flow in level.iter().filter_map(|id| program.flow(Side::New, *id)) {
-            for write in writes(program, Side::New, &flow).iter().filter(|write| !is_literal(&flow, write)) {
-                if depth > 0
-                    || lost
-                        .get(&write.field)
-                        .is_some_and(|was| was.is_none() || *was == parameter(&flow, write))
-                {
-                    lost.remove(&write.field);
-                }
+    for _ in 0..=CALLEES_MAX {
+        for (id, passed) in &level {
+            let Some(flow) = program.flow(Side::New, *id) else { continue };
+            // To send more input through a parser that can reject it is an added check.
+            let is_parser = flow.throws.contains(&true) && called.iter().any(|(_, callee)| callee == id);
+            for write in writes(program, Side::New, &flow) {
+                let is = write.origin(&flow, passed.as_deref());
+                lost.retain(|(field, was)| {
+                    *field != write.field
+                        || !(is.replaces(was) || is_parser && write.origin(&flow, None) == Origin::Computed)
+                });
             }
         }
         if lost.is_empty() {
@@ -91,20 +129,34 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         }
         level = callees(program, &level);
     }
-    lost.into_keys().collect()
+    lost.into_iter().map(|(field, _)| field).collect()
 }
 
-/// The slot of the parameter to which a field is set.
-fn parameter(flow: &Flow<'_>, write: &Write<'_>) -> Option<usize> {
-    let [node] = write.value[..] else { return None };
-    let is_field = matches!(flow.instructions[write.place], Instruction::Member(PUTFIELD | PUTSTATIC, _));
-    node.checked_sub(flow.instructions.len()).filter(|_| is_field)
+/// The origin of a value in a method that was `passed` these arguments, or in the changed method itself.
+fn origin(flow: &Flow<'_>, value: &[usize], passed: Option<&[Origin]>) -> Origin {
+    let [node] = *value else { return Origin::Computed };
+    match flow.instructions.get(node) {
+        Some(Instruction::Plain(1..=15) | Instruction::Load(_)) => Origin::Literal,
+        Some(Instruction::Member(GETFIELD, field)) => Origin::Field(field.name.to_string()),
+        Some(_) => Origin::Computed,
+        None => {
+            let slot = node - flow.instructions.len();
+            passed.map_or(Origin::Parameter(slot), |all| all.get(slot).cloned().unwrap_or(Origin::Computed))
+        }
+    }
 }
 
-fn is_literal(flow: &Flow<'_>, write: &Write<'_>) -> bool {
-    write.value.iter().all(|node| {
-        matches!(flow.instructions.get(*node), Some(Instruction::Plain(1..=15) | Instruction::Load(_)))
-    })
+fn arguments(flow: &Flow<'_>, call: usize, passed: Option<&[Origin]>) -> Vec<Origin> {
+    (0..flow.operands[call].len()).map(|slot| origin(flow, &flow.operand(call, slot), passed)).collect()
+}
+
+/// Whether the value is a literal, or has bits set.
+fn is_flag(flow: &Flow<'_>, write: &Write<'_>) -> bool {
+    write.origin(flow, None) == Origin::Literal
+        || write
+            .value
+            .iter()
+            .any(|node| matches!(flow.instructions.get(*node), Some(Instruction::Plain(IOR | LOR))))
 }
 
 /// Whether the value is a parameter, the content of a field or a result, and no constant or counter.
@@ -141,17 +193,32 @@ fn writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'
 
 fn calls<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<(usize, Id<'p>)> {
     let call = |(place, instruction): (usize, &Instruction)| match instruction {
-        Instruction::Member(INVOKEVIRTUAL.., method) => Some((place, program.declaration(side, method)?)),
+        Instruction::Member(INVOKEVIRTUAL.., method) if !method.name.starts_with('<') => {
+            Some((place, program.declaration(side, method)?))
+        }
         _ => None,
     };
     flow.instructions.iter().enumerate().filter_map(call).collect()
 }
 
 /// The methods of the new jar that these call or make lambdas of, without constructors.
-fn callees<'p>(program: &Program<'p>, methods: &BTreeSet<Id<'p>>) -> BTreeSet<Id<'p>> {
-    let code = methods.iter().filter_map(|id| program.method(Side::New, *id)?.code.as_ref());
-    let called = code
-        .flat_map(names::uses)
-        .filter(|(_, used)| used.descriptor.starts_with('(') && !used.name.starts_with('<'));
-    called.filter_map(|(_, used)| program.declaration(Side::New, used)).collect()
+fn callees<'p>(program: &Program<'p>, callers: &BTreeSet<Call<'p>>) -> BTreeSet<Call<'p>> {
+    let mut found = BTreeSet::new();
+    for (id, passed) in callers {
+        let Some(flow) = program.flow(Side::New, *id) else { continue };
+        let direct = calls(program, Side::New, &flow);
+        found.extend(
+            direct.iter().map(|(place, callee)| (*callee, Some(arguments(&flow, *place, passed.as_deref())))),
+        );
+        let code = program.method(Side::New, *id).and_then(|method| method.code.as_ref());
+        let used = code
+            .into_iter()
+            .flat_map(names::uses)
+            .filter(|(_, used)| used.descriptor.starts_with('(') && !used.name.starts_with('<'));
+        let lambdas = used
+            .filter_map(|(_, used)| program.declaration(Side::New, used))
+            .filter(|used| direct.iter().all(|(_, callee)| callee != used));
+        found.extend(lambdas.map(|lambda| (lambda, Some(Vec::new()))));
+    }
+    found
 }

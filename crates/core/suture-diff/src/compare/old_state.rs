@@ -12,6 +12,7 @@ mod callbacks;
 mod copies;
 mod coroutines;
 mod coupled;
+mod formats;
 mod graph;
 mod hashes;
 mod index;
@@ -90,8 +91,9 @@ pub(super) fn compare(
             || variables.is_empty()
                 && edits.iter().any(|edit| edit.old.function == id && may_repair(hooked, edit.new))
     };
-    let functions =
-        edits.iter().map(|edit| (edit.old.function, edit.stale(!options.compatible_types.is_empty())));
+    let functions = edits
+        .iter()
+        .map(|edit| (edit.old.function, edit.stale(&edits, !options.compatible_types.is_empty())));
     let objects = overwritten.iter().map(|(id, _)| (*id, results::copied(&phases, *id)));
     for (id, stale) in functions.chain(objects) {
         let stale = stale.filter(|stale| !is_repaired(id, stale));

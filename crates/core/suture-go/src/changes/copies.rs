@@ -1,4 +1,6 @@
-//! Finds input that only the old version of a function copies into an object, such as a password or a right.
+//! Finds input and flags that only the old version of a function puts into an object, such as a password or a right.
+
+use std::collections::BTreeSet;
 
 use super::edits::{Edit, Edits};
 use crate::analysis::{Analysis, Body, Input, Keeper, Output, Search, Sink, reach};
@@ -29,11 +31,42 @@ fn route(body: &Body<'_>, store: usize) -> Route {
     }
 }
 
-/// Whether a step stores a parameter itself, and nothing that is loaded or computed from it.
-fn is_parameter(body: &Body<'_>, at: usize) -> bool {
-    let step = &body.steps[at];
-    step.action == Action::Store
-        && step.reads.iter().flat_map(|place| body.origins(at, *place)).all(|(origin, _)| origin.is_none())
+/// Input that is stored or passed as it came.
+#[derive(PartialEq)]
+enum Plain {
+    Parameter,
+    Field(u64),
+}
+
+fn plain(body: &Body<'_>, output: &Output<'_>) -> Option<Plain> {
+    let places = match &output.sink {
+        Sink::Argument(_, place) => std::slice::from_ref(place),
+        _ => &body.steps[output.at].reads,
+    };
+    let origins: Vec<_> =
+        places.iter().flat_map(|place| body.origins(output.at, *place)).map(|(origin, _)| origin).collect();
+    match origins[..] {
+        _ if !matches!(Vec::from_iter(&output.inputs)[..], [Input::Parameter(_)]) => None,
+        [Some(at)] if body.steps[at].action == Action::Load => {
+            body.steps[at].pointer.map(|(_, offset)| Plain::Field(offset))
+        }
+        _ => origins.iter().all(Option::is_none).then_some(Plain::Parameter),
+    }
+}
+
+/// The inputs of an output of a `helper`, as the new version of its caller knows them.
+pub(super) fn in_caller<'d>(edit: &Edit<'d>, helper: &str, output: &Output<'d>) -> BTreeSet<Input<'d>> {
+    let mut inputs = BTreeSet::new();
+    for input in &output.inputs {
+        if let Input::Parameter(index) = input {
+            let arguments =
+                edit.outputs[1].iter().filter(|own| own.sink == Sink::Argument(helper, PASSED[*index]));
+            inputs.extend(arguments.flat_map(|argument| &argument.inputs));
+        } else {
+            inputs.insert(*input);
+        }
+    }
+    inputs
 }
 
 /// The functions that only the new version calls.
@@ -52,11 +85,17 @@ pub(super) fn is_dropped(edits: &Edits<'_, '_>, edit: &Edit<'_>, output: &Output
         return false;
     }
     let (before, after) = (old.body(edit.ids[0]), new.body(edit.ids[1]));
+    // Input that was stored as it came may give way to other input, or to a filtered value.
+    let came = plain(&before, output);
+    let is_altered = |other: &Output<'_>| {
+        came.is_some()
+            && (other.inputs != output.inputs || plain(&after, other).is_some_and(|is| Some(is) != came))
+    };
     let mut sinks = vec![output.sink];
     match output.sink {
         Sink::Field(_) => {}
         Sink::Argument(name, place) if place != PASSED[0] && !names::is_runtime(name) => {
-            if edit.outputs[1].iter().any(|other| other.sink == output.sink) {
+            if edit.outputs[1].iter().any(|other| other.sink == output.sink && !is_altered(other)) {
                 return false;
             }
             let is_it =
@@ -83,17 +122,19 @@ pub(super) fn is_dropped(edits: &Edits<'_, '_>, edit: &Edit<'_>, output: &Output
             && (!other.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)))
                 || is_count && !other.inputs.is_empty())
     };
-    // A parameter that was stored as it came may give way to another one, or to a filtered value.
-    let is_altered = |other: &Output<'_>| {
-        output.inputs.len() == 1 && other.inputs != output.inputs && is_parameter(&before, output.at)
-    };
+
     let is_same = |other: &Output<'_>| {
         replaces(other)
             && !is_altered(other)
             && (other.sink != output.sink || route(&before, output.at) == route(&after, other.at))
     };
     !edit.outputs[1].iter().any(is_same)
-        && !new_helpers(edits, edit).into_iter().any(|helper| new.outputs(helper).iter().any(replaces))
+        && !new_helpers(edits, edit).into_iter().any(|helper| {
+            new.outputs(helper).iter().any(|other| {
+                replaces(other)
+                    && (came.is_none() || in_caller(edit, new.name(helper), other) == output.inputs)
+            })
+        })
 }
 
 /// The keepers of dropped copies that a [`Search`] from the `outdated` outputs doesn't find.
@@ -104,19 +145,67 @@ pub(super) fn keepers<'o, 'd: 'o>(
 ) -> Vec<Keeper> {
     let ([old, new], [before, after]) = (&edits.sides, edit.ids);
     let body = old.body(before);
-    let mut arrays = array_copies(old, before);
-    if !arrays.is_empty() {
+    let mut others = array_copies(old, before);
+    if !others.is_empty() {
         let functions = new_helpers(edits, edit).into_iter().chain([after]);
         let remaining: usize = functions.map(|id| moves(&new.body(id)).count()).sum();
-        if remaining >= moves(&body).count() || array_copies(new, after).len() >= arrays.len() {
-            arrays.clear();
+        if remaining >= moves(&body).count() || array_copies(new, after).len() >= others.len() {
+            others.clear();
+        }
+    }
+    let mut variables = Vec::new();
+    for at in dropped_flags(edits, edit) {
+        match (body.steps[at].action, body.target(at)) {
+            (Action::Call, _) => others.push((at, PASSED[0])),
+            (_, Some(variable)) => variables.push(Keeper::Variable(variable)),
+            (_, None) => others.extend(body.steps[at].pointer.map(|(base, _)| (at, base))),
         }
     }
     let stores = outdated.filter(|output| is_dropped(edits, edit, output));
     let stores =
         stores.map(|output| (output.at, body.steps[output.at].pointer.map_or(PASSED[0], |(base, _)| base)));
-    let served = stores.chain(arrays.clone()).filter_map(|(at, base)| serving_owner(old, (before, at, base)));
-    served.map(Keeper::Function).chain(Search::owners(old, before, &arrays)).collect()
+    let served = stores.chain(others.clone()).filter_map(|(at, base)| serving_owner(old, (before, at, base)));
+    served.map(Keeper::Function).chain(Search::owners(old, before, &others)).chain(variables).collect()
+}
+
+/// The variable or field that a step writes.
+fn written<'d>(body: &Body<'d>, at: usize) -> Option<Sink<'d>> {
+    let step = Some(&body.steps[at]).filter(|step| matches!(step.action, Action::Store | Action::Update))?;
+    body.targets[at]
+        .map(|(_, name)| Sink::Variable(name))
+        .or(step.pointer.map(|(_, offset)| Sink::Field(offset)))
+}
+
+/// The steps that set bits, or call a setter of one field, where the new version leaves that field alone.
+fn dropped_flags(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<usize> {
+    let ([old, new], [before, after]) = (&edits.sides, edit.ids);
+    let body = old.body(before);
+    let flag = |at: usize| match &body.steps[at] {
+        step if step.action == Action::Update && step.lowers.is_none() => Some((at, written(&body, at)?)),
+        step if step.action == Action::Call
+            && !names::is_standard(body.callee(at))
+            && new.targets(after).all(|id| new.name(id) != body.callee(at)) =>
+        {
+            let setter = old.body(body.target(at)?);
+            let mut stores = (0..setter.steps.len()).filter_map(|at| Some((at, written(&setter, at)?)));
+            let (store, sink) = stores.next()?;
+            let is_only =
+                stores.next().is_none() && setter.calls().all(|call| names::is_runtime(setter.callee(call)));
+            (is_only && setter.steps[store].lowers.is_none()).then_some((at, sink))
+        }
+        _ => None,
+    };
+    let mut flags: Vec<_> = (0..body.steps.len()).filter_map(flag).collect();
+    for function in [after].into_iter().chain(new_helpers(edits, edit)) {
+        flags.retain(|(was, sink)| {
+            let (fixed, old_step) = (new.body(function), &body.steps[*was]);
+            let has_bits = |at: usize| {
+                fixed.steps[at].action != Action::Update || old_step.number & !fixed.steps[at].number == 0
+            };
+            !(0..fixed.steps.len()).any(|at| written(&fixed, at) == Some(*sink) && has_bits(at))
+        });
+    }
+    flags.into_iter().map(|(at, _)| at).collect()
 }
 
 fn moves(body: &Body<'_>) -> impl Iterator<Item = usize> {

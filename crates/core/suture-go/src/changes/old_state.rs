@@ -1,14 +1,11 @@
 //! Finds the changed functions that a process has already run, and whose results are still in use.
 
-use std::collections::BTreeSet;
-
 use suture_delta::go::OldCode;
 use suture_delta::report::AlreadyRun;
 
 use super::edits::{Edit, Edits};
 use super::{copies, repairs};
 use crate::analysis::{Analysis, Change, Input, Keeper, Output, Root, Search, Sink, reach};
-use crate::arch::PASSED;
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -178,19 +175,8 @@ fn outdated<'e, 'd>(
 /// Whether the new function makes the same store in a helper that the old one had inlined.
 fn is_outlined(edits: &Edits<'_, '_>, edit: &Edit<'_>, store: &Output<'_>) -> bool {
     let [old, new] = &edits.sides;
-    let is_same = |helper: Id, other: &Output<'_>| {
-        let (mut inputs, name) = (BTreeSet::new(), new.name(helper));
-        for input in &other.inputs {
-            if let Input::Parameter(index) = input {
-                let arguments =
-                    edit.outputs[1].iter().filter(|own| own.sink == Sink::Argument(name, PASSED[*index]));
-                inputs.extend(arguments.flat_map(|argument| &argument.inputs));
-            } else {
-                inputs.insert(input);
-            }
-        }
-        inputs.into_iter().eq(&store.inputs)
-    };
+    let is_same =
+        |helper: Id, other: &Output<'_>| copies::in_caller(edit, new.name(helper), other) == store.inputs;
     let mut helpers = new
         .targets(edit.ids[1])
         .filter(|id| new.is_function(*id) && old.program.inlines(edit.ids[0], new.name(*id)));

@@ -219,24 +219,34 @@ func moved(u *user, n int) { «u.granted|u.pending» = n }
 func nested(u *user, n int) { u.granted = n; «u.group.granted = n|» }
 func other(u *user, n, proof int) { u.granted = «n|proof» }
 func set(u *user, n int) { u.claim = n; «grant(u, n)|» }
+func grantSome(u *user, n int) { u.granted = n & 7 }
+func promote(u *user) { u.granted = 1 }
+func setBit(u *user) { u.claim++; «u.granted ^= 4|» }
+func setByCall(u *user) { u.claim++; «promote(u)|» }
+func setConstant(u *user) { u.claim++; «u.granted = 1|» }
+func setFromMasked(u *user) { u.granted = u.claim«| & 7» }
+func setFromOther(u *user) { u.granted = «u.claim|u.pending» }
+func setMasked(u *user, n int) { grant(u, n«| & 7») }
+func setSome(u *user, n int) { «u.granted = n|grantSome(u, n)» }
 func gather(u *user, n int) { if len(u.list) == 0 { u.list = append(u.list, 0) }; u.list[len(u.list)-1] = n }
 func gathered(u *user, n int) { «u.list = append(u.list, n)|gather(u, n)» }
 func helped(u *user, n int) { «u.granted = n|grant(u, n)» }
 func answer(n int) {
 	appended(kept, n); cleared(kept, n); cloned(kept, line); copied(kept, line); mapped(kept, n)
 	masked(kept, n); other(kept, n, 1); moved(kept, n); nested(kept, n); set(kept, n); helped(kept, n); gathered(kept, n)
+	promote(kept); setBit(kept); setByCall(kept); setConstant(kept); setFromMasked(kept); setFromOther(kept); setMasked(kept, n); setSome(kept, n)
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { line = lines.Text(); answer(len(strings.Clone(line))) } }
 "#;
 
 #[test]
 fn a_copy_that_the_fix_drops_stays_in_live_objects() {
-    let expected =
-        ["appended", "cleared", "cloned", "copied", "mapped", "masked", "moved", "nested", "other", "set"];
+    let expected = "appended cleared cloned copied mapped masked moved nested other set \
+                    setBit setByCall setConstant setFromMasked setFromOther setMasked setSome";
     let (_, built) = changed(INSTALLED, COPIES, "");
     assert_eq!(
-        listed(&built, "already_run", &["function"]),
-        expected.map(|name| format!("main.{name}")),
+        listed(&built, "already_run", &["function"]).join(" ").replace("main.", ""),
+        expected,
         "{built:?}"
     );
 }

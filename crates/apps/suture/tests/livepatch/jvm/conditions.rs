@@ -380,8 +380,18 @@ class User {
     void nested(int n) { «group.pending = n;|» }
     void other(int n, int proof) { level = «n|proof»; }
     void passed(int n) { «grant(n);|» }
+    void grantSome(int n) { role = n & 7; }
+    void promote() { role |= 4; }
+    void setByCall() { «promote();|» }
+    void setConstant() { claim++; «role = 1;|» }
+    void setFromMasked() { role = pending«| & 7»; }
+    void setFromOther() { role = «pending|level»; }
+    void setMasked(int n) { grant(n«| & 7»); }
+    void setSome(int n) { «role = n|grantSome(n)»; }
     void trimmed(String text) { «shown = text.trim();|» }
     void helped(int n) { «role = n|grant(n)»; }
+    void parse(String text) { if (text.isEmpty()) throw new Error(); shown = text.substring(1); }
+    void checked(String text) { «if (claim > 0) shown = text; else |»parse(text); }
     void unread(int n) { «spare = n;|» }
     public String toString() { return shown + granted + role + level + pending + name.length + rights.length + list; }
 }
@@ -399,6 +409,7 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
     assert_eq!(
         already_run(&pair, &target).replace("User.", ""),
-        "added cleared copied element masked moved nested other passed trimmed"
+        "added cleared copied element masked moved nested other passed \
+         setByCall setConstant setFromMasked setFromOther setMasked setSome trimmed"
     );
 }

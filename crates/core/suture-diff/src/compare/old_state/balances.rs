@@ -84,6 +84,25 @@ impl Balance {
     }
 }
 
+/// Whether an instruction writes a lock that the old version of a changed function waits for.
+pub(super) fn writes_lock(version: Version<'_, '_>, site: Site, changes: &[Change<'_, '_>]) -> bool {
+    let Some(written) = word(version, &version.program.graph(version.function).code[site]) else {
+        return false;
+    };
+    changes.iter().any(|&Change { old, .. }| {
+        let graph = old.program.graph(old.function);
+        let exchanges = |at: &Site| {
+            matches!(graph.code[*at].mnemonic(), Mnemonic::Xchg | Mnemonic::Cmpxchg)
+                && word(old, &graph.code[*at]) == Some(written)
+        };
+        let only_tries = |sites: &BTreeSet<Site>| {
+            sites.iter().any(exchanges)
+                && spins(&graph, &sites.iter().copied().filter(|at| !exchanges(at)).collect())
+        };
+        words(old)[0].contains(&written) || old.program.loops(old.function).iter().any(only_tries)
+    })
+}
+
 /// Such variables count panics and threads, in code that is inlined into the program's functions.
 fn is_of_rust_runtime(variable: &str) -> bool {
     ["std::", "core::", "alloc::"].iter().any(|start| variable.starts_with(start))

@@ -1,16 +1,16 @@
-//! Finds input that only the old version of a function copies into a live object, such as a password or a right.
+//! Finds input and flags that only the old version of a function puts into a live object, such as a password or a right.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use iced_x86::Mnemonic;
+use iced_x86::{Mnemonic, OpKind};
 
 use super::graph::Site;
 use super::kept::{Holder, Product, Search};
-use super::library;
 use super::outputs::{Sink, Version};
-use super::phases::Phases;
+use super::results::Change;
 use super::values::{Source, Value};
+use super::{balances, formats, library};
 
 /// A dropped copy may be in a setter. Its replacement is looked for in more levels of callees.
 const OLD_CALLEES_MAX: u32 = 1;
@@ -19,6 +19,7 @@ const NEW_CALLEES_MAX: u32 = 2;
 const MEMBER_LEN: usize = 4;
 /// An address that comes from more pointers or numbers is a cursor in a buffer, whose offset says nothing.
 const ORIGINS_MAX: usize = 3;
+const SETTER_LEN_MAX: usize = 48;
 
 /// A sink, and whether a pointer in it leads on to the written memory.
 type Object = (Sink, bool);
@@ -34,36 +35,61 @@ struct Write {
     is_indexed: bool,
     /// Whether it adds to a sum, or is made by a callee that is no setter.
     is_work: bool,
+    kind: Kind,
     value: Value,
 }
 
+/// How a write gets its value.
+enum Kind {
+    /// A load from this offset.
+    Member(u64),
+    /// It sets bits, which are known if they are constant.
+    Flags(Option<u64>),
+    /// A library function copies or prints these arguments.
+    Text(Vec<Value>),
+    Other,
+}
+
 impl Write {
-    /// Whether it keeps input in a member, and is no counter. A vector may hold both.
+    /// Whether it keeps input or a flag in a member, and is no counter. A vector may hold both.
     fn is_copy(&self) -> bool {
         let steps = self.base.iter().filter(|source| matches!(source, Source::Number(_))).count();
         let is_single = self.len.is_some_and(|len| len <= 8);
         let is_own = self.base.contains(&Source::Result(self.site));
-        !(self.value.iter().all(is_constant)
-            || is_single && self.value.iter().any(is_constant)
-            || is_own
-            || self.is_work)
+        let is_input =
+            !(self.value.iter().all(is_constant) || is_single && self.value.iter().any(is_constant));
+        (is_input || self.is_flag())
+            && !is_own
+            && !self.is_work
             && pointers(&self.base).max(steps) <= ORIGINS_MAX
     }
 
-    /// Whether it stores another or a filtered value where the `earlier` write has stored an argument as it came.
-    fn alters(&self, earlier: &Self) -> bool {
-        let [was, is] = [earlier, self].map(|write| {
-            write.value.iter().filter(|source| !matches!(source, Source::Slot(_))).collect::<Vec<_>>()
-        });
-        matches!(was[..], [Source::Argument(_)])
-            && !is.is_empty()
-            && is != was
-            && self.len.is_some()
-            && self.len == earlier.len
+    fn is_flag(&self) -> bool {
+        let mut sources = self.value.iter().filter(|source| !matches!(source, Source::Slot(_)));
+        let is_number = matches!((sources.next(), sources.next()), (Some(Source::Number(_)), None));
+        matches!(self.kind, Kind::Flags(_)) || is_number && self.len.is_some() && !self.is_indexed
     }
 
-    fn may_be_copy(&self) -> bool {
-        self.value.is_empty() || !self.value.iter().all(is_constant)
+    /// Whether it stores another or a filtered value where the `earlier` write has stored its input as it came.
+    fn alters(&self, earlier: &Self) -> bool {
+        let [was, is] = [earlier, self].map(|write| traced(&write.value));
+        if !is.is_empty() && self.value.iter().all(is_constant) {
+            return !earlier.is_flag();
+        }
+        let is_alike = self.len.is_some() && self.len == earlier.len;
+        match (&earlier.kind, &self.kind, &was[..]) {
+            (Kind::Text(old), Kind::Text(new), _) => lacks_input(old, new),
+            (Kind::Flags(Some(old)), Kind::Flags(Some(new)), _) => {
+                self.offset == earlier.offset && old & !new != 0
+            }
+            (Kind::Member(old), Kind::Member(new), [Source::InArgument(_)]) if is == was => {
+                is_alike && old != new && !earlier.is_indexed
+            }
+            (_, _, [Source::Argument(_)]) | (Kind::Member(_), _, [Source::InArgument(_)]) => {
+                is_alike && !is.is_empty() && is != was
+            }
+            _ => false,
+        }
     }
 
     fn place(&self, version: Version<'_, '_>) -> Option<(Object, Range<i64>)> {
@@ -85,6 +111,33 @@ impl Write {
     }
 }
 
+fn traced(value: &[Source]) -> Value {
+    value.iter().copied().filter(|source| !matches!(source, Source::Slot(_))).collect()
+}
+
+/// Whether a text is made of fewer inputs than before, or no longer of one of the arguments.
+fn lacks_input(old: &[Value], new: &[Value]) -> bool {
+    let inputs = |parts: &[Value]| {
+        parts
+            .iter()
+            .map(|part| traced(part))
+            .filter(|part| part.is_empty() || !part.iter().all(is_constant))
+            .collect::<Vec<_>>()
+    };
+    let (old, new) = (inputs(old), inputs(new));
+    new.len() < old.len() || old.iter().any(|part| matches!(part[..], [argument @ Source::Argument(_)] if !new.iter().any(|other| other.contains(&argument))))
+}
+
+/// Whether the callee at `site` does nothing but one store.
+fn is_setter(version: Version<'_, '_>, site: Site) -> bool {
+    let program = version.program;
+    program.local_callee(version.function, site).is_some_and(|id| {
+        program.side.bytes(id).is_some_and(|code| code.len() <= SETTER_LEN_MAX)
+            && program.graph(id).calls.is_empty()
+            && program.values(id).stores.len() == 1
+    })
+}
+
 fn pointers(base: &[Source]) -> usize {
     base.iter().filter(|source| !matches!(source, Source::Number(_) | Source::Slot(_))).count()
 }
@@ -99,17 +152,29 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
     let (graph, values, loops) = (program.graph(function), program.values(function), program.loops(function));
     let mut found = Vec::new();
     for store in values.stores.iter().filter(|store| !graph.calls.contains_key(&store.site)) {
+        let producer = graph.producer(store.site);
+        let kind = match producer.mnemonic() {
+            Mnemonic::Or => Kind::Flags(producer.try_immediate(1).ok()),
+            Mnemonic::Mov | Mnemonic::Movzx
+                if producer.op1_kind() == OpKind::Memory
+                    && store.value.iter().all(|source| matches!(source, Source::InArgument(_))) =>
+            {
+                Kind::Member(producer.memory_displacement64())
+            }
+            _ => Kind::Other,
+        };
         found.push(Write {
             site: store.site,
             base: store.base.clone(),
             offset: store.offset,
             len: Some(graph.code[store.site].memory_size().size() as i64),
             is_indexed: !store.index.is_empty(),
-            is_work: store.is_update()
+            is_work: store.is_update() && !matches!(kind, Kind::Flags(_))
                 || matches!(
                     graph.code[store.site].mnemonic(),
                     Mnemonic::Inc | Mnemonic::Dec | Mnemonic::Add | Mnemonic::Sub
                 ),
+            kind,
             value: store.value.clone(),
         });
     }
@@ -117,12 +182,30 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
     for (&site, call) in &values.calls {
         let name = program.callee(function, site);
         if library::copies(name) || library::inserts(name) || library::assigns_string(name) {
-            let (base, value) = (call.arguments[0].clone(), call.arguments[1..4].concat());
-
-            found.push(Write { site, base, offset: 0, len: None, is_indexed: false, is_work: false, value });
+            let (value, kind) = if library::copies(name) {
+                let parts = if name.contains("printf") {
+                    formats::printed(version, site)
+                } else {
+                    vec![call.arguments[1].clone()]
+                };
+                (parts.concat(), Kind::Text(parts))
+            } else {
+                (call.arguments[1..4].concat(), Kind::Other)
+            };
+            let base = call.arguments[0].clone();
+            found.push(Write {
+                site,
+                base,
+                offset: 0,
+                len: None,
+                is_indexed: false,
+                is_work: false,
+                kind,
+                value,
+            });
         } else if let Some(callee) = program.local_callee(function, site)
             && levels > 0
-            && follows(site)
+            && (follows(site) || is_setter(version, site))
             && followed.insert((callee, &call.arguments))
         {
             let in_caller = |value: &Value| -> Value {
@@ -135,7 +218,13 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
                     base: in_caller(&inner.base),
                     value: in_caller(&inner.value),
                     is_work: inner.is_work
-                        || !matches!(inner.value.iter().min(), Some(Source::Argument(_) | Source::Result(_))),
+                        || !matches!(inner.value.iter().min(), Some(Source::Argument(_) | Source::Result(_)))
+                            && !is_setter(version, site),
+                    kind: match inner.kind {
+                        Kind::Text(parts) => Kind::Text(parts.iter().map(in_caller).collect()),
+                        Kind::Member(_) => Kind::Other,
+                        kind => kind,
+                    },
                     ..inner
                 });
             }
@@ -166,8 +255,9 @@ fn as_passed(source: Source, site: Site, arguments: &[Value; 6]) -> Value {
     }
 }
 
-/// The holder of a copy that the `new` version no longer makes.
-pub(super) fn dropped(phases: &Phases<'_, '_>, old: Version<'_, '_>, new: Version<'_, '_>) -> Option<Holder> {
+/// The holder of a copy that the new version no longer makes.
+pub(super) fn dropped(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<Holder> {
+    let Change { phases, old, new } = *change;
     // The fix or the compiler may have moved a part of the function into a new one.
     let helper = |site| new.program.local_callee(new.function, site).filter(|id| (new.to_old)(*id).is_none());
     let mut still_called = BTreeSet::new();
@@ -184,12 +274,6 @@ pub(super) fn dropped(phases: &Phases<'_, '_>, old: Version<'_, '_>, new: Versio
         known.insert((object, bytes.start, was.len));
         lost.extend(bytes.step_by(MEMBER_LEN).filter(|_| was.is_copy()).map(|offset| (was, object, offset)));
     }
-    let printed = |version: Version<'_, '_>| {
-        version.program.graph(version.function).calls.keys().filter(|site| prints(version, **site)).count()
-    };
-    if printed(new) >= printed(old) {
-        lost.retain(|(was, ..)| !prints(old, was.site));
-    }
     for is_own in [true, false] {
         if lost.is_empty() {
             return None;
@@ -199,7 +283,7 @@ pub(super) fn dropped(phases: &Phases<'_, '_>, old: Version<'_, '_>, new: Versio
         } else {
             writes(new, NEW_CALLEES_MAX, &|_| true)
         };
-        for is in after.iter().filter(|is| is.may_be_copy()) {
+        for is in &after {
             let Some((written, bytes)) = is.place(new) else { continue };
             let is_new = is_own && !known.contains(&(written, bytes.start, is.len));
             lost.retain(|(was, object, offset)| {
@@ -210,13 +294,8 @@ pub(super) fn dropped(phases: &Phases<'_, '_>, old: Version<'_, '_>, new: Versio
         }
     }
     let mut search = Search::for_default(phases);
-    lost.iter().find_map(|(was, _, offset)| {
+    // The switch waits until a changed lock is free.
+    lost.iter().filter(|(was, ..)| !balances::writes_lock(old, was.site, all)).find_map(|(was, _, offset)| {
         search.behind(old.function, was.site, (&was.base, *offset), Product::Object, 0)
     })
-}
-
-/// Whether a call formats a text. Its arguments may go on the stack, after which slots can't be traced.
-fn prints(version: Version<'_, '_>, site: Site) -> bool {
-    let name = version.program.callee(version.function, site);
-    library::copies(name) && name.contains("printf")
 }

@@ -14,6 +14,7 @@ use crate::side::{EntityId, EntityKind, Side};
 pub(super) type Site = usize;
 
 const CASES_MAX: u64 = 1024;
+const PRODUCER_DISTANCE_MAX: usize = 32;
 
 pub(super) struct Graph<'d> {
     pub(super) code: Vec<Instruction>,
@@ -180,6 +181,49 @@ impl<'d> Graph<'d> {
     pub(super) fn can_skip(&self, site: Site) -> bool {
         let reached = self.reach(self.entry, &|from, _| from != site);
         self.exits.iter().any(|exit| *exit != site && reached[*exit])
+    }
+
+    /// For each instruction, how far the stack pointer is from where it was at the entry.
+    pub(super) fn depths(&self) -> Vec<i64> {
+        let (mut depths, mut open) = (vec![None; self.code.len()], vec![(self.entry, 0_i64)]);
+        while let Some((site, depth)) = open.pop() {
+            if depths[site].is_some() {
+                continue;
+            }
+            depths[site] = Some(depth);
+            let instruction = &self.code[site];
+            let amount = || instruction.try_immediate(1).unwrap_or(0) as i64;
+            let step = match (instruction.mnemonic(), instruction.op0_register()) {
+                (Mnemonic::Push | Mnemonic::Pop, _) => instruction.stack_pointer_increment().into(),
+                (Mnemonic::Add, Register::RSP) => amount(),
+                (Mnemonic::Sub, Register::RSP) => -amount(),
+                _ => 0,
+            };
+            for next in &self.next[site] {
+                open.push((*next, depth + step));
+            }
+        }
+        depths.into_iter().map(Option::unwrap_or_default).collect()
+    }
+
+    /// The instruction that makes the value of a store. That is the store itself, unless it moves a register.
+    pub(super) fn producer(&self, store: Site) -> &Instruction {
+        let mut found = &self.code[store];
+        let leads_on = |at: &Site| self.next[*at].contains(&(at + 1)) && !self.calls.contains_key(at);
+        for earlier in
+            (0..store).rev().take_while(leads_on).take(PRODUCER_DISTANCE_MAX).map(|at| &self.code[at])
+        {
+            let moved = found.op1_register().full_register();
+            if found.mnemonic() != Mnemonic::Mov || moved == Register::None {
+                break;
+            }
+            if earlier.op0_register().full_register() == moved
+                && !matches!(earlier.mnemonic(), Mnemonic::Test | Mnemonic::Cmp)
+            {
+                found = earlier;
+            }
+        }
+        found
     }
 
     /// The outermost loops.

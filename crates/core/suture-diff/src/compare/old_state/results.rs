@@ -33,7 +33,7 @@ pub(super) struct Change<'a, 'd> {
 
 impl Change<'_, '_> {
     /// `has_new_layout` says that live objects of a changed type stay as they are.
-    pub(super) fn stale(&self, has_new_layout: bool) -> Option<Stale> {
+    pub(super) fn stale(&self, all: &[Self], has_new_layout: bool) -> Option<Stale> {
         if library::only_manages_memory(&self.old.program.name(self.old.function)) {
             return None;
         }
@@ -52,7 +52,7 @@ impl Change<'_, '_> {
             .or_else(|| self.unregistered())
             .or_else(|| self.kept(&sinks))
             .or_else(|| self.kept_default(&before, &after))
-            .or_else(|| copies::dropped(self.phases, self.old, self.new));
+            .or_else(|| copies::dropped(self, all));
         let name = |id| self.old.program.name(id);
         let (why, variable) = match holder {
             Some(Holder::Variable(id)) => (format!("makes values that are kept in {}", name(id)), Some(id)),

@@ -19,6 +19,7 @@ use crate::referent;
 use crate::side::Side;
 
 const SOURCES_MAX: usize = 16;
+const PUSHED_MAX: usize = 16;
 /// How often the function is traced again because a slot got another value.
 const PASSES_MAX: usize = 3;
 const LITERAL_LEN_MAX: u64 = 256;
@@ -49,6 +50,7 @@ struct Tracer<'t, 'b, 'd> {
     side: &'t Side<'b, 'd>,
     graph: &'t Graph<'d>,
     has_frame_pointer: bool,
+    depths: Vec<i64>,
     sets: Vec<Value>,
     numbers: FxHashMap<Value, Set>,
     /// Recent unions with their operands, by a hash of the operands.
@@ -59,6 +61,7 @@ struct Tracer<'t, 'b, 'd> {
     stores: BTreeMap<Site, (Set, i64, Set)>,
     pointers: BTreeMap<Site, Set>,
     stacks: BTreeMap<Site, Set>,
+    pushes: BTreeMap<Site, Set>,
     info: InstructionInfoFactory,
 }
 
@@ -71,6 +74,7 @@ pub(super) fn trace<'d>(side: &Side<'_, 'd>, graph: &Graph<'d>) -> Values {
         side,
         graph,
         has_frame_pointer: graph.code[graph.entry..].windows(2).take(4).any(sets_up_frame),
+        depths: graph.depths(),
         sets: vec![Vec::new()],
         numbers: FxHashMap::from_iter([(Vec::new(), EMPTY)]),
         unions: vec![[EMPTY; 3]; UNIONS_LEN],
@@ -79,6 +83,7 @@ pub(super) fn trace<'d>(side: &Side<'_, 'd>, graph: &Graph<'d>) -> Values {
         stores: BTreeMap::new(),
         pointers: BTreeMap::new(),
         stacks: BTreeMap::new(),
+        pushes: BTreeMap::new(),
         info: InstructionInfoFactory::new(),
     };
     let before = tracer.solve();
@@ -111,7 +116,7 @@ fn merged(mut left: &[Source], mut right: &[Source]) -> Value {
     both
 }
 
-fn digest(bytes: &[u8]) -> Source {
+pub(super) fn digest(bytes: &[u8]) -> Source {
     let mut hasher = DefaultHasher::new();
     bytes.hash(&mut hasher);
     Source::Literal(hasher.finish())
@@ -140,7 +145,7 @@ impl Tracer<'_, '_, '_> {
             if slots == self.slots {
                 break;
             }
-            open = graph.code.iter().map(|instruction| self.slot(instruction).is_some()).collect();
+            open = (0..graph.code.len()).map(|site| self.slot(site).is_some()).collect();
         }
         before
     }
@@ -201,20 +206,31 @@ impl Tracer<'_, '_, '_> {
         for (site, (instruction, registers)) in self.graph.code.iter().zip(before).enumerate() {
             let Some(registers) = registers else { continue };
             if instruction.op0_kind() == OpKind::Memory {
-                found.slots.extend(self.slot(instruction).map(|slot| (site, slot)));
+                found.slots.extend(self.slot(site).map(|slot| (site, slot)));
             }
             if instruction.rflags_read() != 0 {
                 found.tests.insert(site, value(registers[FLAGS]));
             }
             if let Some(pointer) = self.pointers.get(&site) {
                 let arguments = ARGUMENTS.map(|register| value(registers[register]));
-                found.calls.insert(site, Call { pointer: value(*pointer), arguments });
+                let pushed = if arguments[5].is_empty() { Vec::new() } else { self.pushed(site) };
+                found.calls.insert(site, Call { pointer: value(*pointer), arguments, pushed });
                 found.returned.extend(self.graph.exits.contains(&site).then_some(Source::Result(site)));
             } else if instruction.flow_control() == FlowControl::Return {
                 found.returned.extend(value(registers[RAX]));
             }
         }
         found
+    }
+
+    /// The arguments of a call that are pushed, or else moved to the top of the frame.
+    fn pushed(&self, call: Site) -> Vec<Value> {
+        let argument = |slot: i64| {
+            let mut pushes = self.pushes.range(..call).rev().take(PUSHED_MAX);
+            let push = pushes.find(|(site, _)| self.depths[**site] == slot + 8).map(|(_, set)| set);
+            self.slots.get(&slot).or(push).map(|set| self.sets[*set as usize].clone())
+        };
+        (self.depths[call]..).step_by(8).take(PUSHED_MAX).map_while(argument).collect()
     }
 
     fn set(&mut self, mut sources: Value) -> Set {
@@ -271,9 +287,12 @@ impl Tracer<'_, '_, '_> {
             }
             return;
         }
-        if matches!(mnemonic, Mnemonic::Nop | Mnemonic::Push)
-            || instruction.flow_control() != FlowControl::Next
-        {
+        if mnemonic == Mnemonic::Push {
+            let pushed = self.read(site, 0, registers);
+            self.pushes.insert(site, pushed);
+            return;
+        }
+        if mnemonic == Mnemonic::Nop || instruction.flow_control() != FlowControl::Next {
             return;
         }
         let only_operands =
@@ -315,7 +334,7 @@ impl Tracer<'_, '_, '_> {
                 }
             } else if instruction.op_kind(operand) != OpKind::Memory {
                 self.stores.insert(site, (registers[ARGUMENTS[0]], 0, value));
-            } else if let Some(slot) = self.slot(instruction) {
+            } else if let Some(slot) = self.slot(site) {
                 let all = self.union(self.slots.get(&slot).copied().unwrap_or(EMPTY), value);
                 self.slots.insert(slot, all);
             } else {
@@ -339,9 +358,9 @@ impl Tracer<'_, '_, '_> {
             return known.value;
         }
         let sources = match kind {
-            OpKind::Register => vec![Source::Frame(0)],
-            OpKind::Memory if instruction.mnemonic() == Mnemonic::Lea => self.sum(instruction, registers),
-            OpKind::Memory => self.load(instruction, registers),
+            OpKind::Register => vec![Source::Frame(self.depths[site])],
+            OpKind::Memory if instruction.mnemonic() == Mnemonic::Lea => self.sum(site, registers),
+            OpKind::Memory => self.load(site, registers),
             _ => Vec::from_iter(match immediate_address(self.side, instruction) {
                 Some(address) => self.pointer(address),
                 // The same number is extended with or without its sign, depending on the instruction.
@@ -356,13 +375,14 @@ impl Tracer<'_, '_, '_> {
         };
         let value = self.set(sources);
         // The content of a slot also depends on the stores to it.
-        self.operands[site] = self.slot(instruction).is_none().then_some(Operand { inputs, value });
+        self.operands[site] = self.slot(site).is_none().then_some(Operand { inputs, value });
         value
     }
 
     /// The result of `lea`.
-    fn sum(&mut self, instruction: &Instruction, registers: &Registers) -> Value {
-        if let Some(slot) = self.slot(instruction) {
+    fn sum(&mut self, site: Site, registers: &Registers) -> Value {
+        let instruction = &self.graph.code[site];
+        if let Some(slot) = self.slot(site) {
             return vec![Source::Frame(slot)];
         }
         let (base, offset) = self.address(instruction, registers);
@@ -374,9 +394,10 @@ impl Tracer<'_, '_, '_> {
         sources
     }
 
-    fn load(&mut self, instruction: &Instruction, registers: &Registers) -> Value {
+    fn load(&mut self, site: Site, registers: &Registers) -> Value {
+        let instruction = &self.graph.code[site];
         let side = self.side;
-        if let Some(slot) = self.slot(instruction) {
+        if let Some(slot) = self.slot(site) {
             // A struct is copied in pieces that hold several members.
             let covered = slot..slot.saturating_add(instruction.memory_size().size().max(1) as i64);
             let stored = self.slots.range(covered).flat_map(|(_, set)| &self.sets[*set as usize]);
@@ -407,10 +428,11 @@ impl Tracer<'_, '_, '_> {
         self.sets[base as usize].iter().filter_map(content).collect()
     }
 
-    fn slot(&self, instruction: &Instruction) -> Option<i64> {
+    fn slot(&self, site: Site) -> Option<i64> {
+        let instruction = &self.graph.code[site];
         let offset = instruction.memory_displacement64() as i64;
         match instruction.memory_base() {
-            Register::RSP => Some(offset),
+            Register::RSP => Some(offset.wrapping_add(self.depths[site])),
             Register::RBP if self.has_frame_pointer => Some(offset.wrapping_add(FROM_RBP)),
             _ => None,
         }
@@ -437,16 +459,21 @@ impl Tracer<'_, '_, '_> {
         if let Some(id) = side.at(address).filter(|id| !side.is_content(*id)) {
             return Some(Source::Address((id, (address - side.entity(id).address) as i64)));
         }
-        let section = side.build.section_at(address).filter(|section| section.name.starts_with(".rodata"))?;
-        if !side.build.relocations_in(address, address.saturating_add(1)).is_empty() {
-            return None;
-        }
-        let end = if side.ends_with_nul(address) {
-            section.address.saturating_add(section.size)
-        } else {
-            side.area(address).end
-        };
-        let bytes = side.build.read(address, end.saturating_sub(address).min(LITERAL_LEN_MAX))?;
-        bytes.split(|byte| *byte == 0).next().map(digest)
+        literal(side, address).map(digest)
     }
+}
+
+/// The constant at an address, up to its first zero.
+pub(super) fn literal<'d>(side: &Side<'_, 'd>, address: u64) -> Option<&'d [u8]> {
+    let section = side.build.section_at(address).filter(|section| section.name.starts_with(".rodata"))?;
+    if !side.build.relocations_in(address, address.saturating_add(1)).is_empty() {
+        return None;
+    }
+    let end = if side.ends_with_nul(address) {
+        section.address.saturating_add(section.size)
+    } else {
+        side.area(address).end
+    };
+    let bytes = side.build.read(address, end.saturating_sub(address).min(LITERAL_LEN_MAX))?;
+    bytes.split(|byte| *byte == 0).next()
 }

@@ -25,7 +25,7 @@ pub(super) enum Source {
     InArgument(usize),
     /// Memory that the result of a call points to.
     InResult(Site),
-    /// The address of a slot of the frame.
+    /// The address of a slot of the frame, counted from the stack pointer at the entry.
     Frame(i64),
     Number(u64),
     /// The digest of a constant without a name.
@@ -51,6 +51,8 @@ pub(super) struct Call {
     /// The pointer that is called, if any.
     pub(super) pointer: Value,
     pub(super) arguments: [Value; 6],
+    /// The further arguments, on the stack.
+    pub(super) pushed: Vec<Value>,
 }
 
 /// The values of one function.
