@@ -3,6 +3,7 @@
 //! The binary is static, so `LD_PRELOAD` does not work. Instead, `clock_gettime` is overwritten in
 //! a copy.
 
+use std::cell::RefCell;
 use std::fs;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::Path;
@@ -10,10 +11,16 @@ use std::process::Command;
 
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _};
 use suture_test_support::suture_in;
+use tempfile::TempPath;
 
 use crate::transcript::suture;
 
 const YEAR_S: i64 = 31_557_600;
+
+thread_local! {
+    /// The copies of the program are large, so they are removed when their test ends.
+    static COPIES: RefCell<Vec<TempPath>> = RefCell::default();
+}
 
 /// The program with a clock that is so many years ahead, or behind.
 pub(crate) fn clocked(here: &Path, years: i64, arguments: &[&str]) -> Command {
@@ -33,6 +40,7 @@ pub(crate) fn clocked_by_seconds(here: &Path, seconds: i64, arguments: &[&str]) 
         bytes[start..start + code.len()].copy_from_slice(&code);
         fs::write(&program, bytes).unwrap();
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+        COPIES.with_borrow_mut(|all| all.push(TempPath::try_from_path(&program).unwrap()));
     }
     suture_in(&program, here, arguments)
 }

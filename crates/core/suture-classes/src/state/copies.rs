@@ -137,7 +137,7 @@ fn origin(flow: &Flow<'_>, value: &[usize], passed: Option<&[Origin]>) -> Origin
     let [node] = *value else { return Origin::Computed };
     match flow.instructions.get(node) {
         Some(Instruction::Plain(1..=15) | Instruction::Load(_)) => Origin::Literal,
-        Some(Instruction::Member(GETFIELD, field)) => Origin::Field(field.name.to_string()),
+        Some(Instruction::Member(GETFIELD, field)) => Origin::Field(field.name.clone()),
         Some(_) => Origin::Computed,
         None => {
             let slot = node - flow.instructions.len();

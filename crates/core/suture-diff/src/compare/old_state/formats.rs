@@ -14,9 +14,9 @@ pub(super) fn printed(version: Version<'_, '_>, site: Site) -> Vec<Value> {
     // The fortified variants get a flag and the size of the buffer before the format.
     let position = 1 + usize::from(name.contains("snprintf")) + 2 * usize::from(name.ends_with("_chk"));
     let format = program.graph(function).code.iter().find_map(|instruction| {
-        let side = program.side;
-        let address = immediate_address(side, instruction).or_else(|| operand_address(side, instruction))?;
-        literal(side, address).filter(|text| call.arguments[position] == [digest(text)])
+        let address = immediate_address(program.side, instruction)
+            .or_else(|| operand_address(program.side, instruction))?;
+        literal(program.side, address).filter(|text| call.arguments[position] == [digest(text)])
     });
     match format {
         Some(text) => {

@@ -394,10 +394,10 @@ impl Tracer<'_, '_, '_> {
         sources
     }
 
-    fn load(&mut self, site: Site, registers: &Registers) -> Value {
-        let instruction = &self.graph.code[site];
+    fn load(&mut self, at: Site, registers: &Registers) -> Value {
+        let instruction = &self.graph.code[at];
         let side = self.side;
-        if let Some(slot) = self.slot(site) {
+        if let Some(slot) = self.slot(at) {
             // A struct is copied in pieces that hold several members.
             let covered = slot..slot.saturating_add(instruction.memory_size().size().max(1) as i64);
             let stored = self.slots.range(covered).flat_map(|(_, set)| &self.sets[*set as usize]);
