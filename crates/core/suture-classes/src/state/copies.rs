@@ -1,4 +1,4 @@
-//! Finds input and flags that only the old version of a method puts into a field, such as a password or a right.
+//! Finds values that only the old version of a method puts into a field, such as a password or a right.
 
 use std::collections::BTreeSet;
 
@@ -18,8 +18,8 @@ use crate::names;
 const CALLEES_MAX: usize = 3;
 /// In instructions.
 const SETTER_LEN_MAX: usize = 8;
-const IOR: u8 = 0x80;
-const LOR: u8 = 0x81;
+const IADD: u8 = 0x60;
+const DSUB: u8 = 0x67;
 
 /// An instruction that sets a field, or adds to the array or collection in it.
 struct Write<'p> {
@@ -87,7 +87,7 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         !matches!(flow.instructions[place], Instruction::Member(PUTSTATIC, _))
             && flow.operand(place, 0).iter().all(is_new)
     };
-    let is_kept = |flow: &Flow<'_>, write: &Write<'_>| is_input(flow, write) || is_flag(flow, write);
+
     let own = writes(program, Side::Old, &flow).into_iter();
     let own = own.filter(|write| is_kept(&flow, write) && !is_in_new_object(write.place));
     let mut lost: BTreeSet<_> = own.map(|write| (write.field, write.origin(&flow, None))).collect();
@@ -150,20 +150,11 @@ fn arguments(flow: &Flow<'_>, call: usize, passed: Option<&[Origin]>) -> Vec<Ori
     (0..flow.operands[call].len()).map(|slot| origin(flow, &flow.operand(call, slot), passed)).collect()
 }
 
-/// Whether the value is a literal, or has bits set.
-fn is_flag(flow: &Flow<'_>, write: &Write<'_>) -> bool {
-    write.origin(flow, None) == Origin::Literal
-        || write
-            .value
-            .iter()
-            .any(|node| matches!(flow.instructions.get(*node), Some(Instruction::Plain(IOR | LOR))))
-}
-
-/// Whether the value is a parameter, the content of a field or a result, and no constant or counter.
-fn is_input(flow: &Flow<'_>, write: &Write<'_>) -> bool {
-    write.value.iter().any(|node| {
-        matches!(flow.instructions.get(*node), None | Some(Instruction::Member(..) | Instruction::Dynamic(_)))
-    }) && (!flow.is_constant(write.place) || flow.operands[write.place].len() > 2)
+/// Whether a write does more than add to a sum.
+fn is_kept(flow: &Flow<'_>, write: &Write<'_>) -> bool {
+    let is_own = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Member(GETFIELD | GETSTATIC, field)) if field.name == write.field[1]);
+    let is_sum = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Plain(IADD..=DSUB)));
+    !(write.value.iter().all(is_sum) && flow.slice(write.place).iter().any(is_own))
 }
 
 fn writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'p>> {

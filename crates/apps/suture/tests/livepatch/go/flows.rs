@@ -223,6 +223,7 @@ func grantSome(u *user, n int) { u.granted = n & 7 }
 func promote(u *user) { u.granted = 1 }
 func setBit(u *user) { u.claim++; «u.granted ^= 4|» }
 func setByCall(u *user) { u.claim++; «promote(u)|» }
+func setComputed(u *user, n int) { u.claim++; «u.granted = n + 3|» }
 func setConstant(u *user) { u.claim++; «u.granted = 1|» }
 func setFromMasked(u *user) { u.granted = u.claim«| & 7» }
 func setFromOther(u *user) { u.granted = «u.claim|u.pending» }
@@ -234,7 +235,7 @@ func helped(u *user, n int) { «u.granted = n|grant(u, n)» }
 func answer(n int) {
 	appended(kept, n); cleared(kept, n); cloned(kept, line); copied(kept, line); mapped(kept, n)
 	masked(kept, n); other(kept, n, 1); moved(kept, n); nested(kept, n); set(kept, n); helped(kept, n); gathered(kept, n)
-	promote(kept); setBit(kept); setByCall(kept); setConstant(kept); setFromMasked(kept); setFromOther(kept); setMasked(kept, n); setSome(kept, n)
+	promote(kept); setComputed(kept, n); setBit(kept); setByCall(kept); setConstant(kept); setFromMasked(kept); setFromOther(kept); setMasked(kept, n); setSome(kept, n)
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { line = lines.Text(); answer(len(strings.Clone(line))) } }
 "#;
@@ -242,7 +243,7 @@ func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { line = li
 #[test]
 fn a_copy_that_the_fix_drops_stays_in_live_objects() {
     let expected = "appended cleared cloned copied mapped masked moved nested other set \
-                    setBit setByCall setConstant setFromMasked setFromOther setMasked setSome";
+                    setBit setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome";
     let (_, built) = changed(INSTALLED, COPIES, "");
     assert_eq!(
         listed(&built, "already_run", &["function"]).join(" ").replace("main.", ""),

@@ -368,7 +368,7 @@ fn new_code_is_checked_against_the_jars_and_modules_of_the_process() {
 const COPIES: &str = r"
 // app/User
 class User {
-    int claim, granted, role, level, pending, spare; String shown; User group;
+    int claim, granted, role, level, pending, spare, calls; String shown; User group;
     final char[] name = new char[8]; final int[] rights = new int[8]; final List<Integer> list = new ArrayList<>();
     void grant(int n) { role = n; }
     void added(int n) { claim = n; «list.add(n);|» }
@@ -382,10 +382,12 @@ class User {
     void passed(int n) { «grant(n);|» }
     void grantSome(int n) { role = n & 7; }
     void promote() { role |= 4; }
-    void setByCall() { «promote();|» }
-    void setConstant() { claim++; «role = 1;|» }
-    void setFromMasked() { role = pending«| & 7»; }
-    void setFromOther() { role = «pending|level»; }
+    void setByCall(int n) { claim = n; «promote();|» }
+    void counted(int n) { claim = n; «calls++;|» }
+    void setComputed(int n) { «role = n + 3;|» }
+    void setConstant(int n) { claim = n; «role = 1;|» }
+    void setFromMasked(int n) { claim = n; role = pending«| & 7»; }
+    void setFromOther(int n) { claim = n; role = «pending|level»; }
     void setMasked(int n) { grant(n«| & 7»); }
     void setSome(int n) { «role = n|grantSome(n)»; }
     void trimmed(String text) { «shown = text.trim();|» }
@@ -393,7 +395,7 @@ class User {
     void parse(String text) { if (text.isEmpty()) throw new Error(); shown = text.substring(1); }
     void checked(String text) { «if (claim > 0) shown = text; else |»parse(text); }
     void unread(int n) { «spare = n;|» }
-    public String toString() { return shown + granted + role + level + pending + name.length + rights.length + list; }
+    public String toString() { return shown + granted + role + level + pending + calls + name.length + rights.length + list; }
 }
 ";
 
@@ -410,6 +412,6 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
     assert_eq!(
         already_run(&pair, &target).replace("User.", ""),
         "added cleared copied element masked moved nested other passed \
-         setByCall setConstant setFromMasked setFromOther setMasked setSome trimmed"
+         setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed"
     );
 }

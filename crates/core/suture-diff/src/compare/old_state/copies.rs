@@ -1,4 +1,4 @@
-//! Finds input and flags that only the old version of a function puts into a live object, such as a password or a right.
+//! Finds values that only the old version of a function puts into a live object, such as a password or a right.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -51,30 +51,28 @@ enum Kind {
 }
 
 impl Write {
-    /// Whether it keeps input or a flag in a member, and is no counter. A vector may hold both.
+    /// Whether it sets a member, and is no counter. Constants in a buffer are only padding.
     fn is_copy(&self) -> bool {
         let steps = self.base.iter().filter(|source| matches!(source, Source::Number(_))).count();
-        let is_single = self.len.is_some_and(|len| len <= 8);
         let is_own = self.base.contains(&Source::Result(self.site));
-        let is_input =
-            !(self.value.iter().all(is_constant) || is_single && self.value.iter().any(is_constant));
-        (is_input || self.is_flag())
+        let is_member = !self.is_indexed && !self.value.is_empty() || matches!(self.kind, Kind::Flags(_));
+        (self.is_input() || is_member)
             && !is_own
             && !self.is_work
             && pointers(&self.base).max(steps) <= ORIGINS_MAX
     }
 
-    fn is_flag(&self) -> bool {
-        let mut sources = self.value.iter().filter(|source| !matches!(source, Source::Slot(_)));
-        let is_number = matches!((sources.next(), sources.next()), (Some(Source::Number(_)), None));
-        matches!(self.kind, Kind::Flags(_)) || is_number && self.len.is_some() && !self.is_indexed
+    /// Whether no constant goes into the value. A vector may hold both input and constants.
+    fn is_input(&self) -> bool {
+        let is_single = self.len.is_some_and(|len| len <= 8);
+        !(self.value.iter().all(is_constant) || is_single && self.value.iter().any(is_constant))
     }
 
     /// Whether it stores another or a filtered value where the `earlier` write has stored its input as it came.
     fn alters(&self, earlier: &Self) -> bool {
         let [was, is] = [earlier, self].map(|write| traced(&write.value));
         if !is.is_empty() && self.value.iter().all(is_constant) {
-            return !earlier.is_flag();
+            return earlier.is_input();
         }
         let is_alike = self.len.is_some() && self.len == earlier.len;
         match (&earlier.kind, &self.kind, &was[..]) {
@@ -125,7 +123,9 @@ fn lacks_input(old: &[Value], new: &[Value]) -> bool {
             .collect::<Vec<_>>()
     };
     let (old, new) = (inputs(old), inputs(new));
-    new.len() < old.len() || old.iter().any(|part| matches!(part[..], [argument @ Source::Argument(_)] if !new.iter().any(|other| other.contains(&argument))))
+    let is_missing = |source: &Source| new.iter().all(|part| !part.contains(source));
+    new.len() < old.len()
+        || old.iter().any(|part| matches!(part[..], [Source::Argument(_)]) && is_missing(&part[0]))
 }
 
 /// Whether the callee at `site` does nothing but one store.
@@ -171,9 +171,12 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
             is_indexed: !store.index.is_empty(),
             is_work: store.is_update() && !matches!(kind, Kind::Flags(_))
                 || matches!(
-                    graph.code[store.site].mnemonic(),
-                    Mnemonic::Inc | Mnemonic::Dec | Mnemonic::Add | Mnemonic::Sub
-                ),
+                    producer.mnemonic(),
+                    Mnemonic::Inc | Mnemonic::Dec | Mnemonic::Add | Mnemonic::Sub | Mnemonic::Lea
+                ) && store
+                    .value
+                    .iter()
+                    .any(|source| store.base.iter().any(|base| content(*base) == Some(*source))),
             kind,
             value: store.value.clone(),
         });
@@ -188,6 +191,12 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
                 } else {
                     vec![call.arguments[1].clone()]
                 };
+                let read = |source| match source {
+                    Source::Address(place) if program.is_variable(place.0) => Source::Content(place),
+                    _ => source,
+                };
+                let parts: Vec<Value> =
+                    parts.into_iter().map(|part| part.into_iter().map(read).collect()).collect();
                 (parts.concat(), Kind::Text(parts))
             } else {
                 (call.arguments[1..4].concat(), Kind::Other)
@@ -237,18 +246,21 @@ fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool)
     found
 }
 
-/// A source in the callee at `site`, as its caller knows it.
-fn as_passed(source: Source, site: Site, arguments: &[Value; 6]) -> Value {
-    let content = |pointer: &Source| match *pointer {
+fn content(pointer: Source) -> Option<Source> {
+    match pointer {
         Source::Argument(number) | Source::InArgument(number) => Some(Source::InArgument(number)),
         Source::Result(made) | Source::InResult(made) => Some(Source::InResult(made)),
         Source::Address(place) | Source::Content(place) => Some(Source::Content(place)),
         Source::Frame(slot) => Some(Source::Slot(slot)),
         Source::Number(_) | Source::Literal(_) | Source::Slot(_) => None,
-    };
+    }
+}
+
+/// A source in the callee at `site`, as its caller knows it.
+fn as_passed(source: Source, site: Site, arguments: &[Value; 6]) -> Value {
     match source {
         Source::Argument(number) => arguments[number].clone(),
-        Source::InArgument(number) => arguments[number].iter().filter_map(content).collect(),
+        Source::InArgument(number) => arguments[number].iter().copied().filter_map(content).collect(),
         Source::Result(_) | Source::InResult(_) => vec![Source::Result(site)],
         Source::Frame(_) | Source::Slot(_) => Vec::new(),
         _ => vec![source],
