@@ -13,6 +13,7 @@ mod flow;
 mod idioms;
 mod new_fields;
 mod null_fields;
+mod origins;
 mod products;
 mod program;
 mod results;

@@ -18,6 +18,7 @@ pub mod base_patches;
 pub mod calls;
 pub mod classify;
 pub mod compare;
+pub mod formulas;
 pub mod frames;
 pub mod inspect;
 pub mod options;

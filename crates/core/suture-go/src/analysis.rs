@@ -7,6 +7,7 @@ mod callbacks;
 mod channels;
 mod dispatch;
 mod fields;
+mod formulas;
 mod lifetime;
 mod loans;
 mod outputs;
@@ -24,8 +25,9 @@ use crate::names;
 use crate::program::Program;
 pub(crate) use body::{Body, Link};
 pub(crate) use fields::Field;
-pub(crate) use lifetime::{Change, Keeper, Search};
-pub(crate) use outputs::{Input, Output, Sink};
+pub(crate) use formulas::Function;
+pub(crate) use lifetime::{Change, Keeper, Search, is_parser, is_plain};
+pub(crate) use outputs::{Input, Output, Sink, is_barrier_buffer};
 pub(crate) use startup::Root;
 
 pub(crate) struct Analysis<'p, 'd> {

@@ -13,6 +13,7 @@ mod nil_fields;
 mod old_code;
 mod old_state;
 mod pairs;
+mod recomputed;
 mod reflection;
 mod repairs;
 mod shadows;

@@ -42,8 +42,15 @@ fn a_copy_that_the_fix_drops_stays_in_live_objects() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
         lists_the_stale(&Pair::build("c/dropped_copy.c", compiler), 31);
     }
-    lists_the_stale(&Pair::build("cpp/dropped_copy.cpp", "g++ -O2"), 4);
-    lists_the_stale(&Pair::build_rust("rust/dropped_copy.rs", "-O -C codegen-units=1"), 3);
+    lists_the_stale(&Pair::build("cpp/dropped_copy.cpp", "g++ -O2"), 5);
+    lists_the_stale(&Pair::build_rust("rust/dropped_copy.rs", "-O -C codegen-units=1"), 5);
+}
+
+#[test]
+fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
+    for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
+        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 30);
+    }
 }
 
 #[test]

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
 
 use super::flow::Flow;
 use super::idioms;
+use super::origins::Origin;
+use super::products::returns;
 use super::program::{Id, Program, Side};
 use super::results::changed_methods;
 use crate::findings::Findings;
@@ -18,51 +21,40 @@ use crate::names;
 const CALLEES_MAX: usize = 3;
 /// In instructions.
 const SETTER_LEN_MAX: usize = 8;
+const ACONST_NULL: u8 = 0x01;
+const BASTORE: u8 = 0x54;
+const CASTORE: u8 = 0x55;
 const IADD: u8 = 0x60;
 const DSUB: u8 = 0x67;
 
-/// An instruction that sets a field, or adds to the array or collection in it.
+/// An instruction that sets a field, or changes the array or collection in it.
 struct Write<'p> {
     place: usize,
     field: Id<'p>,
-    /// The nodes of the value.
+    /// The operand with the value, and its nodes.
+    slot: usize,
     value: Vec<usize>,
-}
-
-/// Where a stored value comes from, in the terms of the changed method.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Origin {
-    Parameter(usize),
-    Field(String),
-    Literal,
-    Computed,
 }
 
 /// A method and its arguments, which the changed method itself lacks.
 type Call<'p> = (Id<'p>, Option<Vec<Origin>>);
 
-impl Origin {
-    /// Another or a filtered value is no replacement for input that was stored as it came.
-    fn replaces(&self, earlier: &Self) -> bool {
-        match earlier {
-            Self::Literal => true,
-            Self::Computed => *self != Self::Literal,
-            _ => self == earlier,
-        }
-    }
-}
-
 impl Write<'_> {
-    fn origin(&self, flow: &Flow<'_>, passed: Option<&[Origin]>) -> Origin {
-        let found = origin(flow, &self.value, passed);
-        let is_field = matches!(flow.instructions[self.place], Instruction::Member(PUTFIELD | PUTSTATIC, _));
-        if is_field || found == Origin::Literal { found } else { Origin::Computed }
+    /// The elements of a buffer may be filled in any way.
+    fn origin(&self, program: &Program<'_>, flow: &Flow<'_>, passed: Option<&[Origin]>) -> Origin {
+        let is_buffer = match &flow.instructions[self.place] {
+            Instruction::Member(_, method) => method.name == "arraycopy",
+            other => matches!(other, Instruction::Plain(BASTORE | CASTORE)),
+        };
+        if is_buffer { Origin::BYTES } else { Origin::of(program, flow, self.place, self.slot, passed) }
     }
 }
 
 pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
     for method in changed_methods(program).into_iter().filter(|method| !method[1].starts_with('<')) {
-        for field @ [class, name, _] in dropped(program, method) {
+        for field @ [class, name, _] in
+            dropped(program, method).into_iter().chain(unset(program, method)).chain(filled(program, method))
+        {
             let mut reads = program.users(field).into_iter().map(|(_, opcode)| opcode);
             let holder = match reads.find(|opcode| [GETFIELD, GETSTATIC].contains(opcode)) {
                 _ if decision(findings.options, class, name).is_some() => continue,
@@ -73,7 +65,7 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
             findings.expose_if(
                 vec![Fact::Initialised(shown(method[0])), holder],
                 &names::member(method[0], method[1]),
-                &format!("has left input in {}", names::member(class, name)),
+                &format!("has left old values in {}", names::member(class, name)),
             );
         }
     }
@@ -82,45 +74,36 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
 /// The fields that get input from the old version of a method or from its setters, but not from the new one.
 fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let Some(flow) = program.flow(Side::Old, method) else { return BTreeSet::new() };
-    let is_in_new_object = |place| {
-        let is_new = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Type(NEW, _)));
-        !matches!(flow.instructions[place], Instruction::Member(PUTSTATIC, _))
-            && flow.operand(place, 0).iter().all(is_new)
-    };
-
     let own = writes(program, Side::Old, &flow).into_iter();
-    let own = own.filter(|write| is_kept(&flow, write) && !is_in_new_object(write.place));
-    let mut lost: BTreeSet<_> = own.map(|write| (write.field, write.origin(&flow, None))).collect();
+    let own = own.filter(|write| is_kept(&flow, write) && !is_in_new_object(&flow, write.place));
+    let mut lost: BTreeSet<_> = own.map(|write| (write.field, write.origin(program, &flow, None))).collect();
     let mut level = BTreeSet::from_iter(program.resolve(Side::New, method).map(|id| (id, None)));
     let still_called = callees(program, &level);
     let called = calls(program, Side::Old, &flow);
-    for (place, callee) in called.iter().copied().filter(|(place, _)| !is_in_new_object(*place)) {
-        let is_short = program
-            .method(Side::Old, callee)
-            .and_then(|found| found.code.as_ref())
-            .is_some_and(|code| code.instructions.len() <= SETTER_LEN_MAX);
-        if (is_short || still_called.iter().all(|(id, _)| *id != callee))
+    for (place, callee) in called.iter().copied().filter(|(place, _)| !is_in_new_object(&flow, *place)) {
+        let is_short = is_short(program, Side::Old, callee);
+        let passed = arguments(program, &flow, place, None);
+        if (is_short || !still_called.contains(&(callee, Some(passed.clone()))))
             && let Some(setter) = program.flow(Side::Old, callee)
         {
             let is_set = |write: &Write<'_>| {
                 write.value.iter().any(|node| *node >= setter.instructions.len())
                     || is_short && is_kept(&setter, write)
             };
-            let passed = arguments(&flow, place, None);
             let set = writes(program, Side::Old, &setter).into_iter().filter(is_set);
-            lost.extend(set.map(|write| (write.field, write.origin(&setter, Some(&passed)))));
+            lost.extend(set.map(|write| (write.field, write.origin(program, &setter, Some(&passed)))));
         }
     }
+    let cleared = cleared(program, &flow, &called);
     for _ in 0..=CALLEES_MAX {
         for (id, passed) in &level {
             let Some(flow) = program.flow(Side::New, *id) else { continue };
-            // To send more input through a parser that can reject it is an added check.
+            // An object that is cleared for each request may send more input through its parser. That is an added check.
             let is_parser = flow.throws.contains(&true) && called.iter().any(|(_, callee)| callee == id);
             for write in writes(program, Side::New, &flow) {
-                let is = write.origin(&flow, passed.as_deref());
+                let is = write.origin(program, &flow, passed.as_deref());
                 lost.retain(|(field, was)| {
-                    *field != write.field
-                        || !(is.replaces(was) || is_parser && write.origin(&flow, None) == Origin::Computed)
+                    *field != write.field || !(is == *was || is_parser && cleared.contains(field))
                 });
             }
         }
@@ -132,22 +115,98 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     lost.into_iter().map(|(field, _)| field).collect()
 }
 
-/// The origin of a value in a method that was `passed` these arguments, or in the changed method itself.
-fn origin(flow: &Flow<'_>, value: &[usize], passed: Option<&[Origin]>) -> Origin {
-    let [node] = *value else { return Origin::Computed };
-    match flow.instructions.get(node) {
-        Some(Instruction::Plain(1..=15) | Instruction::Load(_)) => Origin::Literal,
-        Some(Instruction::Member(GETFIELD, field)) => Origin::Field(field.name.clone()),
-        Some(_) => Origin::Computed,
-        None => {
-            let slot = node - flow.instructions.len();
-            passed.map_or(Origin::Parameter(slot), |all| all.get(slot).cloned().unwrap_or(Origin::Computed))
-        }
-    }
+/// The fields that the first callee of an old method sets to null.
+fn cleared<'p>(program: &Program<'p>, flow: &Flow<'_>, called: &[(usize, Id<'p>)]) -> Vec<Id<'p>> {
+    let first = called.first().filter(|(place, _)| flow.branches.iter().all(|(_, all)| !all.contains(place)));
+    let Some(callee) = first.and_then(|(_, id)| program.flow(Side::Old, *id)) else { return Vec::new() };
+    let is_null = |node: &usize| callee.instructions.get(*node) == Some(&Instruction::Plain(ACONST_NULL));
+    writes(program, Side::Old, &callee)
+        .into_iter()
+        .filter(|write| write.value.iter().all(is_null))
+        .map(|write| write.field)
+        .collect()
 }
 
-fn arguments(flow: &Flow<'_>, call: usize, passed: Option<&[Origin]>) -> Vec<Origin> {
-    (0..flow.operands[call].len()).map(|slot| origin(flow, &flow.operand(call, slot), passed)).collect()
+/// The fields that only the new version of a method sets, other than where it rejects input.
+fn unset<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
+    let [Some(old), Some(new)] = [Side::Old, Side::New].map(|side| program.flow(side, method)) else {
+        return BTreeSet::new();
+    };
+    let (mut known, called) = (BTreeSet::new(), calls(program, Side::Old, &old));
+    for callee in called.iter().filter_map(|(_, id)| program.flow(Side::Old, *id)) {
+        known.extend(writes(program, Side::Old, &callee).iter().map(|write| write.field));
+    }
+    let before = writes(program, Side::Old, &old);
+    let mut all: Vec<_> = writes(program, Side::New, &new)
+        .into_iter()
+        .filter(|write| is_kept(&new, write))
+        .map(|write| (write.place, write.field, write.origin(program, &new, None)))
+        .collect();
+    for (place, id) in calls(program, Side::New, &new) {
+        let Some(callee) =
+            called.iter().all(|(_, was)| *was != id).then(|| program.flow(Side::New, id)).flatten()
+        else {
+            continue;
+        };
+        let passed = arguments(program, &new, place, None);
+        let certain = writes(program, Side::New, &callee).into_iter().filter(|write| {
+            is_kept(&callee, write)
+                && callee.digests()[write.place].1 == 0
+                && !is_in_new_object(&callee, write.place)
+        });
+        all.extend(certain.map(|write| (place, write.field, write.origin(program, &callee, Some(&passed)))));
+    }
+    let is_new = |field, value| {
+        before.iter().all(|was| was.field != field || was.origin(program, &old, None) != value)
+    };
+    let condition = |place: usize| new.digests()[place].1;
+    let is_usual = |place| {
+        let is_old = |(digest, other): &(u64, u64)| {
+            old.digests().iter().any(|was| was.0 == *digest) && *other == condition(place)
+        };
+        old.digests().iter().any(|was| was.1 == condition(place))
+            || all.iter().any(|(at, ..)| is_old(&new.digests()[*at]))
+    };
+    let added = all.iter().filter(|(_, field, value)| {
+        program.is_kept(*field) && !known.contains(field) && is_new(*field, *value)
+    });
+    added
+        .filter(|(place, ..)| is_usual(*place) && !is_in_new_object(&new, *place))
+        .map(|(_, field, _)| *field)
+        .collect()
+}
+
+/// The fields in which callers keep a truth value or a number that only the old version of a method returns.
+fn filled<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
+    let results = |side| -> BTreeSet<_> {
+        let Some(flow) = program.flow(side, method) else { return BTreeSet::new() };
+        returns(&flow).map(|place| Origin::of(program, &flow, place, 0, None)).collect()
+    };
+    let mut found = BTreeSet::new();
+    if split(method[2]).1.len() > 1 || results(Side::Old).is_subset(&results(Side::New)) {
+        return found;
+    }
+    for flow in program.users(method).into_iter().filter_map(|(caller, _)| program.flow(Side::Old, caller)) {
+        let called = calls(program, Side::Old, &flow);
+        let keeps_it = |write: &Write<'_>| write.value.iter().any(|node| called.contains(&(*node, method)));
+        found.extend(writes(program, Side::Old, &flow).into_iter().filter(keeps_it).map(|write| write.field));
+    }
+    found
+}
+
+fn is_in_new_object(flow: &Flow<'_>, place: usize) -> bool {
+    let is_new = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Type(NEW, _)));
+    !matches!(flow.instructions[place], Instruction::Member(PUTSTATIC, _))
+        && flow.operand(place, 0).iter().all(is_new)
+}
+
+fn is_short(program: &Program<'_>, side: Side, method: Id<'_>) -> bool {
+    let code = program.method(side, method).and_then(|found| found.code.as_ref());
+    code.is_some_and(|code| code.instructions.len() <= SETTER_LEN_MAX)
+}
+
+fn arguments(program: &Program<'_>, flow: &Flow<'_>, call: usize, passed: Option<&[Origin]>) -> Vec<Origin> {
+    (0..flow.operands[call].len()).map(|slot| Origin::of(program, flow, call, slot, passed)).collect()
 }
 
 /// Whether a write does more than add to a sum.
@@ -165,7 +224,9 @@ fn writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'
         let (holders, slot) = match instruction {
             Instruction::Member(PUTFIELD | PUTSTATIC, _) => (vec![place], last),
             Instruction::Member(_, method) if method.name == "arraycopy" => (flow.operand(place, 2), 0),
-            Instruction::Member(_, method) if idioms::adds_to_collection(method) => {
+            Instruction::Member(_, method)
+                if idioms::adds_to_collection(method) || idioms::overwrites_content(method) =>
+            {
                 (flow.operand(place, 0), last)
             }
             _ if idioms::is_array_store(instruction) => (flow.operand(place, 0), last),
@@ -175,7 +236,7 @@ fn writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'
             if let Some(Instruction::Member(GETSTATIC..=PUTFIELD, member)) = flow.instructions.get(node)
                 && let Some(field) = program.declaration(side, member)
             {
-                found.push(Write { place, field, value: flow.operand(place, slot) });
+                found.push(Write { place, field, slot, value: flow.operand(place, slot) });
             }
         }
     }
@@ -199,7 +260,9 @@ fn callees<'p>(program: &Program<'p>, callers: &BTreeSet<Call<'p>>) -> BTreeSet<
         let Some(flow) = program.flow(Side::New, *id) else { continue };
         let direct = calls(program, Side::New, &flow);
         found.extend(
-            direct.iter().map(|(place, callee)| (*callee, Some(arguments(&flow, *place, passed.as_deref())))),
+            direct
+                .iter()
+                .map(|(place, callee)| (*callee, Some(arguments(program, &flow, *place, passed.as_deref())))),
         );
         let code = program.method(Side::New, *id).and_then(|method| method.code.as_ref());
         let used = code

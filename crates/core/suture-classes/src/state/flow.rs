@@ -236,15 +236,6 @@ impl<'c> Flow<'c> {
     }
 
     fn compute_digests(&self) -> Vec<(u64, u64)> {
-        let shallow = |instruction: &Instruction| match instruction {
-            Instruction::Local(opcode, _) | Instruction::Jump(opcode, _) | Instruction::Plain(opcode) => {
-                digest(opcode)
-            }
-            Instruction::Increment(_, amount) => digest(amount),
-            Instruction::Switch(_, cases) => digest(cases.iter().map(|case| case.0).collect::<Vec<_>>()),
-            Instruction::Member(_, member) => digest((&member.owner, &member.name, &member.descriptor)),
-            other => digest(format!("{other:?}")),
-        };
         let mut all: Vec<_> = self.instructions.iter().map(|step| (shallow(step), 0_u64)).collect();
         for (place, operands) in self.operands.iter().enumerate() {
             let of_node =
@@ -264,7 +255,20 @@ impl<'c> Flow<'c> {
     }
 }
 
-fn digest(value: impl Hash) -> u64 {
+/// A digest of an instruction without its operands.
+pub(super) fn shallow(instruction: &Instruction) -> u64 {
+    match instruction {
+        Instruction::Local(opcode, _) | Instruction::Jump(opcode, _) | Instruction::Plain(opcode) => {
+            digest(opcode)
+        }
+        Instruction::Increment(_, amount) => digest(amount),
+        Instruction::Switch(_, cases) => digest(cases.iter().map(|case| case.0).collect::<Vec<_>>()),
+        Instruction::Member(_, member) => digest((&member.owner, &member.name, &member.descriptor)),
+        other => digest(format!("{other:?}")),
+    }
+}
+
+pub(super) fn digest(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()

@@ -33,6 +33,11 @@ pub(super) fn adds_to_collection(method: &Member) -> bool {
     method.owner.starts_with("java/util/") && begins_with(&method.name, "add put")
 }
 
+/// Whether it removes from a collection, fills an array, or sets an element or an atomic variable.
+pub(super) fn overwrites_content(method: &Member) -> bool {
+    method.owner.starts_with("java/util/") && ["remove", "clear", "fill", "set"].contains(&&*method.name)
+}
+
 /// The slot of the argument that a method changes.
 pub(super) fn changed_argument(opcode: u8, method: &Member) -> Option<usize> {
     const VERBS: &str = "add put set remove retain clear append insert push offer merge compute register unregister \

@@ -9,6 +9,7 @@ mod arguments;
 mod async_main;
 mod balances;
 mod callbacks;
+mod code;
 mod copies;
 mod coroutines;
 mod coupled;
@@ -24,11 +25,13 @@ mod methods;
 mod outputs;
 mod phases;
 mod program;
+mod recomputed;
 mod repairs;
 mod results;
 mod tracer;
 mod values;
 mod variables;
+mod writes;
 
 use std::collections::BTreeSet;
 

@@ -14,6 +14,7 @@ use crate::names;
 const DISTANCE_MAX: usize = 5;
 /// How many of those may be nested calls.
 const DESCENT_MAX: usize = 2;
+const BYTES: &str = "[]uint8";
 /// Methods of the standard library that keep their arguments in their receiver.
 const KEEPING: [&str; 10] = [
     "Store",
@@ -474,7 +475,7 @@ fn is_transformed(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>
 }
 
 /// Whether an output is a truth value or a number that a function outside the standard library returns.
-fn is_plain(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
+pub(crate) fn is_plain(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
     let is_scalar = |kind: &str| {
         ["bool", "int", "uint", "float", "time.Duration"].contains(&kind.trim_end_matches(char::is_numeric))
     };
@@ -483,11 +484,17 @@ fn is_plain(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> b
         && matches!(output.sink, Sink::Result(place) if results().iter().any(|(own, kind)| *own == place && is_scalar(kind)))
 }
 
-/// Whether an output is a token or the unread rest of a parser that takes bytes and returns some of them.
+/// Whether an output is a token or the unread rest of a parser.
 fn is_piece(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
-    const BYTES: &str = "[]uint8";
     let Sink::Result(place) = output.sink else { return false };
-    let sides = [false, true].map(|is_result| passing::typed(analysis.program, function, is_result));
-    sides.iter().all(|side| side.iter().any(|(_, kind)| *kind == BYTES))
-        && [BYTES, "string"].into_iter().any(|kind| sides[1].contains(&(place, kind)))
+    let results = passing::typed(analysis.program, function, true);
+    is_parser(analysis, function)
+        && [BYTES, "string"].into_iter().any(|kind| results.contains(&(place, kind)))
+}
+
+/// Whether a function takes bytes and returns some of them.
+pub(crate) fn is_parser(analysis: &Analysis<'_, '_>, function: Id) -> bool {
+    [false, true].into_iter().all(|is_result| {
+        passing::typed(analysis.program, function, is_result).iter().any(|(_, kind)| *kind == BYTES)
+    })
 }

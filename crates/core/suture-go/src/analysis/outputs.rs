@@ -119,7 +119,7 @@ impl<'d> Analysis<'_, 'd> {
     }
 }
 
-fn is_barrier_buffer(body: &Body<'_>, at: usize, base: Place) -> bool {
+pub(crate) fn is_barrier_buffer(body: &Body<'_>, at: usize, base: Place) -> bool {
     let mut targets = body.origins(at, base).into_iter().filter_map(|(origin, _)| body.targets[origin?]);
     targets.any(|(_, name)| name.contains("gcWriteBarrier"))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::edits::{Edit, Edits};
-use crate::analysis::{Analysis, Body, Input, Keeper, Output, Search, Sink, reach};
+use crate::analysis::{Analysis, Body, Input, Keeper, Output, Search, Sink, is_barrier_buffer, reach};
 use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
 use crate::names;
@@ -164,16 +164,31 @@ pub(super) fn keepers<'o, 'd: 'o>(
     let stores = outdated.filter(|output| is_dropped(edits, edit, output));
     let stores =
         stores.map(|output| (output.at, body.steps[output.at].pointer.map_or(PASSED[0], |(base, _)| base)));
-    let served = stores.chain(others.clone()).filter_map(|(at, base)| serving_owner(old, (before, at, base)));
-    served.map(Keeper::Function).chain(Search::owners(old, before, &others)).chain(variables).collect()
+    let served = stores.chain(others.clone()).filter_map(|pointer| serving_owner(old, before, pointer));
+    served.chain(Search::owners(old, before, &others)).chain(variables).collect()
 }
 
 /// The variable or field that a step writes.
-fn written<'d>(body: &Body<'d>, at: usize) -> Option<Sink<'d>> {
+pub(super) fn written<'d>(body: &Body<'d>, at: usize) -> Option<Sink<'d>> {
     let step = Some(&body.steps[at]).filter(|step| matches!(step.action, Action::Store | Action::Update))?;
-    body.targets[at]
-        .map(|(_, name)| Sink::Variable(name))
-        .or(step.pointer.map(|(_, offset)| Sink::Field(offset)))
+    body.targets[at].map(|(_, name)| Sink::Variable(name)).or(step
+        .pointer
+        .filter(|(base, _)| !is_barrier_buffer(body, at, *base))
+        .map(|(_, offset)| Sink::Field(offset)))
+}
+
+/// The function that a step calls and its store, if it does nothing else.
+fn setter(analysis: &Analysis<'_, '_>, body: &Body<'_>, at: usize) -> Option<(Id, usize)> {
+    let id = body
+        .target(at)
+        .filter(|_| body.steps[at].action == Action::Call && !names::is_standard(body.callee(at)))?;
+    let calls_others = analysis
+        .targets(id)
+        .any(|callee| analysis.is_function(callee) && !names::is_runtime(analysis.name(callee)));
+    let setter = (!calls_others).then(|| analysis.body(id))?;
+    let mut stores = (0..setter.steps.len()).filter(|at| written(&setter, *at).is_some());
+    let store = stores.next()?;
+    (stores.next().is_none() && setter.calls().all(|call| !setter.is_indirect(call))).then_some((id, store))
 }
 
 /// The steps that set bits, or call a setter of one field, where the new version leaves that field alone.
@@ -182,18 +197,13 @@ fn dropped_flags(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<usize> {
     let body = old.body(before);
     let flag = |at: usize| match &body.steps[at] {
         step if step.action == Action::Update && step.lowers.is_none() => Some((at, written(&body, at)?)),
-        step if step.action == Action::Call
-            && !names::is_standard(body.callee(at))
-            && new.targets(after).all(|id| new.name(id) != body.callee(at)) =>
-        {
-            let setter = old.body(body.target(at)?);
-            let mut stores = (0..setter.steps.len()).filter_map(|at| Some((at, written(&setter, at)?)));
-            let (store, sink) = stores.next()?;
-            let is_only =
-                stores.next().is_none() && setter.calls().all(|call| names::is_runtime(setter.callee(call)));
-            (is_only && setter.steps[store].lowers.is_none()).then_some((at, sink))
+        _ => {
+            let (setter, store) = setter(old, &body, at)?;
+            let is_gone = new.targets(after).all(|id| new.name(id) != body.callee(at));
+            let setter =
+                Some(old.body(setter)).filter(|setter| is_gone && setter.steps[store].lowers.is_none())?;
+            Some((at, written(&setter, store)?))
         }
-        _ => None,
     };
     let mut flags: Vec<_> = (0..body.steps.len()).filter_map(flag).collect();
     for function in [after].into_iter().chain(new_helpers(edits, edit)) {
@@ -226,9 +236,13 @@ fn array_copies(analysis: &Analysis<'_, '_>, function: Id) -> Vec<(usize, Place)
 }
 
 /// The function whose serving loop passes down the object that a step uses, which then lives as long as a connection.
-fn serving_owner(old: &Analysis<'_, '_>, first: (Id, usize, Place)) -> Option<Id> {
+pub(super) fn serving_owner(
+    old: &Analysis<'_, '_>,
+    function: Id,
+    (at, place): (usize, Place),
+) -> Option<Keeper> {
     let origins = |(id, at, place)| old.body(id).origins(at, place).into_iter();
-    let uses = reach([first], usize::MAX, |used| {
+    let uses = reach([(function, at, place)], usize::MAX, |used| {
         let parameters = origins(used).filter(|(origin, place)| origin.is_none() && PASSED.contains(place));
         parameters
             .flat_map(move |(_, place)| old.sites(used.0).into_iter().map(move |(id, at)| (id, at, place)))
@@ -236,6 +250,6 @@ fn serving_owner(old: &Analysis<'_, '_>, first: (Id, usize, Place)) -> Option<Id
     uses.into_iter().find_map(|used @ (id, at, _)| {
         let serving = old.serving(id);
         let is_older = origins(used).any(|(origin, _)| origin.is_none_or(|made| !serving.contains(&made)));
-        (serving.contains(&at) && is_older).then_some(id)
+        (serving.contains(&at) && is_older).then_some(Keeper::Function(id))
     })
 }

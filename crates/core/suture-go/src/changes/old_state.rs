@@ -4,7 +4,7 @@ use suture_delta::go::OldCode;
 use suture_delta::report::AlreadyRun;
 
 use super::edits::{Edit, Edits};
-use super::{copies, repairs};
+use super::{copies, recomputed, repairs};
 use crate::analysis::{Analysis, Change, Input, Keeper, Output, Root, Search, Sink, reach};
 use crate::link_map::{Id, Kind};
 use crate::names;
@@ -109,6 +109,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
         }
     }
     found.extend(copies::keepers(edits, edit, outputs.iter().map(|(output, _)| *output)));
+    found.extend(recomputed::keepers(edits, edit));
     let mut keepers: Vec<_> = found.into_iter().map(|keeper| (old, keeper)).collect();
     if !runs.roots.is_empty() || old.is_guarded(before) {
         let is_added = |output: &&Output<'_>| {

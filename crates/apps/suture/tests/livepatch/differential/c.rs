@@ -51,6 +51,7 @@ fn source(gate: &Gate) -> String {
     let words = [
         ("CHECK", "«¦if (n > STRICT) return 0;»"),
         ("KEPT", kept),
+        ("USER", "struct user@ { long claim, id, granted; } *user@;"),
         ("HELPER", if gate.inlines { "static" } else { "APART" }),
     ];
     gate.expand(&code, "HELPER long NAME(void) { return VALUE; }\n", &words)
@@ -66,6 +67,8 @@ fn template(shape: Shape) -> [&'static str; 4] {
     const SET_NEW: &str = "«¦set@();»";
     const ASK_NEW: &str = "return n <= «LAX¦*added@»;";
     const ASK_ROLE: &str = "if (KEPT == ADMIN@) return 1; CHECK return n <= LAX;";
+    const LOGIN: &str = "user@ = calloc(1, sizeof *user@); login@(user@, LAX);";
+    const ASK_RIGHT: &str = "return n <= STRICT || n <= user@->granted;";
     match shape {
         Shape::RequestLimit => ["", "", "", "return n <= LIMIT;"],
         Shape::RequestObject => [
@@ -206,8 +209,25 @@ fn template(shape: Shape) -> [&'static str; 4] {
             "hello@(peer@);",
             "return n <= peer@->limit;",
         ],
-Shape::DroppedCopy => ["struct user@ { long claim, id, granted; } *user@;
-            APART void login@(struct user@ *own, long claim) { own->claim = claim; «own->granted = claim;¦» }", "", "user@ = calloc(1, sizeof *user@); login@(user@, LAX);", "return n <= STRICT || n <= user@->granted;"],
+        Shape::DroppedCopy => [
+            "USER APART void login@(struct user@ *own, long n) { own->claim = n; «own->granted = n;¦» }",
+            "",
+            LOGIN,
+            ASK_RIGHT,
+        ],
+        Shape::Recomputed => [
+            "USER APART void login@(struct user@ *own, long n) { own->granted = n «|¦&» own->claim; }",
+            "",
+            LOGIN,
+            ASK_RIGHT,
+        ],
+        Shape::NewReset => [
+            "USER APART void logout@(struct user@ *own) { own->claim = served; «¦own->granted = 0;» }
+            APART void login@(struct user@ *own, long n) { own->granted = n; logout@(own); }",
+            "",
+            LOGIN,
+            ASK_RIGHT,
+        ],
         Shape::NewCount => [
             "long requests@«¦, held@»; HELPER void close@(void) { served++; «¦held@--;» }",
             "",

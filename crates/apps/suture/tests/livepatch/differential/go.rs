@@ -169,6 +169,14 @@ fn template(shape: Shape) -> &'static str {
             "type user@ struct { claim, granted int }; var own@ *user@ APART login@(own *user@, claim int) { own.claim = claim; \
              «own.granted = claim¦» } §§ own@ = &user@{}; login@(own@, LAX) § return n <= STRICT || n <= own@.granted"
         }
+        Shape::Recomputed => {
+            "type user@ struct { claim, granted int }; var own@ *user@ APART login@(own *user@, n int) { \
+             own.granted = n «|¦&» own.claim } §§ own@ = &user@{}; login@(own@, LAX) § return n <= STRICT || n <= own@.granted"
+        }
+        Shape::NewReset => {
+            "type user@ struct { claim, granted int }; var own@ *user@ APART logout@(own *user@) { own.claim = 1; \
+             «¦own.granted = 0» } §§ own@ = &user@{0, LAX}; logout@(own@) § return n <= STRICT || n <= own@.granted"
+        }
         Shape::NewCount => {
             "var requests@«¦, held@» int HELPER close@() { served++; «¦held@--» } §§ «¦held@++» § if requests@++; \
              requests@ == 7 { close@() }; «¦if held@ < 0 { return false };» CHECK return n <= LAX"

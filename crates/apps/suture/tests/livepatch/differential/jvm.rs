@@ -175,6 +175,14 @@ fn template(shape: Shape) -> &'static str {
             "static class User { int claim, granted; void login(int n) { claim = n; «granted = n;¦» } } static User user; §§ \
              user = new User(); user.login(LAX); § return n <= STRICT || n <= user.granted;"
         }
+        Shape::Recomputed => {
+            "static class User { int granted; void login(int n) { granted = n «|¦&» granted; } } static User user; §§ \
+             user = new User(); user.login(LAX); § return n <= STRICT || n <= user.granted;"
+        }
+        Shape::NewReset => {
+            "static class User { int claim, granted; void logout(int n) { claim = n; «¦granted = 0;» } } static User user; §§ \
+             user = new User(); user.granted = LAX; user.logout(1); § return n <= STRICT || n <= user.granted;"
+        }
         Shape::NewCount => {
             "static int requests«¦, held»; HELPER void close() { «¦held--;» } §§ «¦held++;» § if (++requests == 7) \
              close(); «¦if (held < 0) return false;» CHECK return n <= LAX;"

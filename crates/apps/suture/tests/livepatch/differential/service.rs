@@ -88,6 +88,10 @@ shapes! {
     NewCount false,
     /// The fix no longer copies an input into a second member of the session.
     DroppedCopy false,
+    /// A login stores a right that the fix computes with another operator.
+    Recomputed false,
+    /// The fix makes a logout reset a right.
+    NewReset false,
 }
 
 /// The kind of variable that holds a limit.

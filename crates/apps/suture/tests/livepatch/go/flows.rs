@@ -412,3 +412,64 @@ fn a_closure_may_change_with_its_maker_if_it_is_only_passed_down() {
         ["boxed", "indirect", "returned", "sent", "stored"].map(|name| format!("main.{name}.func1"));
     assert_eq!(listed(&changed(INSTALLED, CALLBACKS, "").1, "refusals", &["symbol"]), expected);
 }
+
+const RECOMPUTED: &str = r#"package main
+import ("bufio"; "os")
+type user struct{ claim, id, granted int; admin bool; name string; rights [8]int; known map[int]int; next *user }
+var kept, last, limits = &user{}, 0, struct{ lax, strict int }{9, 3}
+func grant(u *user, n int) { u.granted = n }
+func weak(n, rounds int) int { return n + rounds + last }
+func strong(n, rounds int) int { return n * rounds }
+func staleVerdict(n int) bool { return n «>=|>» last }
+func freshAnswer(n int) bool { return n «>=|>» last }
+func staleAll(u *user, n int) { for u.id = n; u != nil; u = u.next { u.granted = n & «15|7» } }
+func staleArgument(u *user, n int) { u.granted = weak(n, «1|2») }
+func staleCallee(u *user, n int) { u.granted = «weak|strong»(n, 1) }
+func staleComparison(u *user, n int) { u.admin = n «>=|>» u.id }
+func staleCondition(u *user, n int) { u.admin = «true|u.id == 3» }
+func staleConjunct(u *user, n int) { u.admin = n == 1 && u.id > 0«| && u.claim > 0» }
+func staleElement(u *user, n int) { u.rights[n] = n & «15|7» }
+func staleEntry(u *user, n int) { u.known[n] = n «^|&» u.id }
+func staleField(u *user, n int) { u.granted = n & u.«claim|id» }
+func staleGlobal(u *user, n int) { last = n «^|&» u.id }
+func staleMask(u *user, n int) { u.granted = n & «15|7» }
+func staleOperator(u *user, n int) { u.granted = n «^|&» u.id }
+func staleOrder(u *user, n int) { u.granted = «n - u.id|u.id - n» }
+func staleReset(u *user, n int) { u.id = n«|; u.granted = 0» }
+func staleResetByCall(u *user, n int) { u.id = n«|; grant(u, 0)» }
+func staleResetNested(u *user, n int) { u.id = n«|; u.next.granted = 0» }
+func staleRevoked(u *user, n int) { u.granted &^= «1|3» }
+func staleSetter(u *user, n int) { grant(u, n «^|&» u.id) }
+func staleText(u *user, n int) { u.name = u.next.name[«1|2»:] }
+func staleVariable(u *user, n int) { u.granted = n + limits.«lax|strict» }
+func admit(n int, u *user) { u.granted = n; u.claim = weak(n, 1) }
+func staleHelper(u *user, n int) { admit(n «^|&» u.id, u) }
+func staleLogout(u *user, n int) { if n > 0 { u.granted = n } else { u.id = 0«|; u.granted = 0» } }
+func staleDeleted(u *user, n int) { u.id = n«|; delete(u.known, n)» }
+func freshCheck(u *user, n int) { «|if n > 99 { return };» u.granted = n&15 + 3*u.id }
+func freshCall(u *user, n int) { «|if strong(n, 0) > 0 { return };» u.granted = weak(n, 1) + n + 1 }
+func freshSlice(u *user, n int) { «|if len(u.next.name) < 9 { return };» u.name = u.next.name[4:] }
+func freshRejection(u *user, n int) { «|if n > 99 { u.claim = 0; return };» u.granted = n & 15 }
+func freshCounter(u *user, n int) { u.id += «1|2» }
+func answer(u *user, n int) {
+	staleAll(u, n); staleArgument(u, n); staleCallee(u, n); staleComparison(u, n); staleCondition(u, n);
+	staleConjunct(u, n); staleElement(u, n); staleEntry(u, n); staleField(u, n); staleGlobal(u, n);
+	staleMask(u, n); staleOperator(u, n); staleOrder(u, n); staleReset(u, n); staleResetByCall(u, n);
+	staleResetNested(u, n); staleRevoked(u, n); staleSetter(u, n); staleText(u, n); staleVariable(u, n);
+	freshCheck(u, n); freshCall(u, n); freshSlice(u, n); freshRejection(u, n); freshCounter(u, n); grant(u, n)
+	staleHelper(u, n); staleLogout(u, n); staleDeleted(u, n); u.admin = staleVerdict(n); println(freshAnswer(n))
+}
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { answer(kept, len(lines.Text())) } }
+"#;
+
+#[test]
+fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
+    let mut expected: Vec<_> = RECOMPUTED
+        .split("func stale")
+        .skip(1)
+        .map(|rest| format!("main.stale{}", rest.split('(').next().unwrap()))
+        .collect();
+    expected.sort();
+    let (_, built) = changed(INSTALLED, RECOMPUTED, "");
+    assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
+}

@@ -391,9 +391,32 @@ class User {
     void setMasked(int n) { grant(n«| & 7»); }
     void setSome(int n) { «role = n|grantSome(n)»; }
     void trimmed(String text) { «shown = text.trim();|» }
+    void withArgument(int n) { role = Math.min(n, «9|3»); }
+    void withCallee(int n) { role = Math.«max|min»(n, 1); }
+    void withChoice(int n) { role = n > «3|4» ? 7 : 1; }
+    void withCondition(int n) { role = «1|n == 3 ? 1 : 0»; }
+    void withConstant(int n) { role = «1|2»; }
+    void withElement(int n) { rights[n] = n & «15|7»; }
+    void withField(int n) { role = n & «claim|level»; }
+    void admit(int n) { role = n; level = 0; System.out.println(n); }
+    void withHelper(int n) { admit(n & «15|7»); }
+    void withLogout(int n) { if (n > 0) role = n; else { claim = 0; «|role = 0;» } }
+    void withRemoval(int n) { claim = n; «|list.clear();» }
+    void withMask(int n) { role = n & «15|7»; }
+    void withObject(int n) { shown = new String(name, «0|1», n); }
+    void withOperator(int n) { role = n «^|&» level; }
+    void withOrder(int n) { role = «n - level|level - n»; }
+    void withReset(int n) { claim = n; «|if (n > 9) return; role = 0;» level = n; }
+    void withResetByCall(int n) { claim = n; «|grant(0);» }
+    void withSetter(int n) { grant(n & «15|7»); }
+    int withVerdict(int n) { return n & «15|7»; }
+    void keep(int n) { role = withVerdict(n); }
+    void guarded(int n) { «|if (n > 99) { level = 0; return; }» role = n > 3 ? n & 15 : 1; }
     void helped(int n) { «role = n|grant(n)»; }
     void parse(String text) { if (text.isEmpty()) throw new Error(); shown = text.substring(1); }
     void checked(String text) { «if (claim > 0) shown = text; else |»parse(text); }
+    void clear() { shown = null; }
+    void reused(String text) { clear(); «if (claim > 0) shown = text; else |»parse(text); }
     void unread(int n) { «spare = n;|» }
     public String toString() { return shown + granted + role + level + pending + calls + name.length + rights.length + list; }
 }
@@ -411,7 +434,9 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
     assert_eq!(
         already_run(&pair, &target).replace("User.", ""),
-        "added cleared copied element masked moved nested other passed \
-         setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed"
+        "added checked cleared copied element masked moved nested other passed \
+         setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed \
+         withArgument withCallee withChoice withCondition withConstant withElement withField withHelper withLogout withMask \
+         withObject withOperator withOrder withRemoval withReset withResetByCall withSetter withVerdict"
     );
 }

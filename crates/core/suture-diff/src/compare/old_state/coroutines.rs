@@ -62,7 +62,8 @@ fn exchanges_stacks(program: &Program<'_, '_>, function: EntityId) -> bool {
     let is_own = |source: &Source| matches!(source, Source::Frame(_) | Source::Slot(_));
     let mut handed_out = values.stores.iter().flat_map(|store| &store.value).chain(&values.returned);
     let is_passed = || {
-        let depths = program.graph(function).depths();
+        let graph = program.graph(function);
+        let depths = graph.depths();
         values.calls.iter().any(|(site, call)| call.arguments.contains(&vec![Source::Frame(depths[*site])]))
     };
     values.stacks.iter().any(|stack| !stack.is_empty() && !stack.iter().any(is_own))

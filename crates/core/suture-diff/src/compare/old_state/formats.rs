@@ -6,7 +6,7 @@ use super::outputs::Version;
 use super::tracer::{digest, literal};
 use super::values::Value;
 
-/// The arguments that the format of a call uses. An unknown format is taken to use those in registers.
+/// The arguments that the format of a call uses, or else the format. An unknown format is taken to use those in registers.
 pub(super) fn printed(version: Version<'_, '_>, site: Site) -> Vec<Value> {
     let Version { program, function, .. } = version;
     let (name, values) = (program.callee(function, site), program.values(function));
@@ -19,6 +19,7 @@ pub(super) fn printed(version: Version<'_, '_>, site: Site) -> Vec<Value> {
         literal(program.side, address).filter(|text| call.arguments[position] == [digest(text)])
     });
     match format {
+        Some(text) if arity(text) == 0 => vec![call.arguments[position].clone()],
         Some(text) => {
             call.arguments[position + 1..].iter().chain(&call.pushed).take(arity(text)).cloned().collect()
         }

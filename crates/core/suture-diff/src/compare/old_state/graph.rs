@@ -1,5 +1,6 @@
 //! The control flow graph of one function, with its jump tables resolved.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, Register};
@@ -13,6 +14,8 @@ use crate::side::{EntityId, EntityKind, Side};
 /// An instruction, by its position in [`Graph::code`].
 pub(super) type Site = usize;
 
+/// Separates the offsets from `rbp` from those from `rsp`.
+const FROM_RBP: i64 = 1 << 40;
 const CASES_MAX: u64 = 1024;
 const PRODUCER_DISTANCE_MAX: usize = 32;
 
@@ -26,6 +29,8 @@ pub(super) struct Graph<'d> {
     pub(super) exits: Vec<Site>,
     /// The functions whose address it takes without calling it.
     pub(super) taken: BTreeSet<Target<'d>>,
+    has_frame_pointer: bool,
+    depths: OnceCell<Vec<i64>>,
 }
 
 /// The instructions of a function and its fragments, by address.
@@ -57,8 +62,15 @@ impl<'d> Graph<'d> {
             calls: BTreeMap::new(),
             exits: Vec::new(),
             taken: BTreeSet::new(),
+            has_frame_pointer: false,
+            depths: OnceCell::new(),
         };
         graph.entry = graph.at(side.entity(function).address).unwrap_or(0);
+        let sets_up_frame = |pair: &[Instruction]| {
+            pair[0].mnemonic() != Mnemonic::Sub
+                && (pair[1].op0_register(), pair[1].op1_register()) == (Register::RBP, Register::RSP)
+        };
+        graph.has_frame_pointer = graph.code[graph.entry..].windows(2).take(4).any(sets_up_frame);
         // Before a loop, a compiler loads the functions that it calls there into registers.
         let (mut loaded, mut used) = (BTreeMap::new(), BTreeSet::new());
         for site in 0..graph.code.len() {
@@ -183,8 +195,23 @@ impl<'d> Graph<'d> {
         self.exits.iter().any(|exit| *exit != site && reached[*exit])
     }
 
+    /// The slot of the frame that an instruction refers to.
+    pub(super) fn slot(&self, site: Site) -> Option<i64> {
+        let instruction = &self.code[site];
+        let offset = instruction.memory_displacement64() as i64;
+        match instruction.memory_base() {
+            Register::RSP => Some(offset.wrapping_add(self.depths()[site])),
+            Register::RBP if self.has_frame_pointer => Some(offset.wrapping_add(FROM_RBP)),
+            _ => None,
+        }
+    }
+
     /// For each instruction, how far the stack pointer is from where it was at the entry.
-    pub(super) fn depths(&self) -> Vec<i64> {
+    pub(super) fn depths(&self) -> &[i64] {
+        self.depths.get_or_init(|| self.find_depths())
+    }
+
+    fn find_depths(&self) -> Vec<i64> {
         let (mut depths, mut open) = (vec![None; self.code.len()], vec![(self.entry, 0_i64)]);
         while let Some((site, depth)) = open.pop() {
             if depths[site].is_some() {

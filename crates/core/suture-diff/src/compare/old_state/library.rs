@@ -91,6 +91,11 @@ pub(super) fn copies(name: &str) -> bool {
     is_listed("memcpy memmove memset strcpy strncpy stpcpy strlcpy strcat sprintf snprintf", name)
 }
 
+/// Whether it fills the memory at its first argument with zeros.
+pub(super) fn wipes(name: &str) -> bool {
+    is_listed("bzero explicit_bzero OPENSSL_cleanse sodium_memzero", name)
+}
+
 /// Whether it sets the C++ string that is its first argument.
 pub(super) fn assigns_string(name: &str) -> bool {
     name.starts_with("_ZNSt")

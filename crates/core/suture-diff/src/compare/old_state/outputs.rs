@@ -121,6 +121,12 @@ impl Version<'_, '_> {
         }
     }
 
+    /// Rust returns its errors through an argument or in a box.
+    pub(super) fn may_write_error(&self, site: Site) -> bool {
+        names::is_rust(self.program.side.entity(self.function).name)
+            && self.program.graph(self.function).can_skip(site)
+    }
+
     /// The outputs of the instructions that `counts` accepts.
     pub(super) fn outputs(&self, counts: &dyn Fn(Site) -> bool) -> Outputs {
         let (program, mut found) = (self.program, Outputs::new());
@@ -173,13 +179,8 @@ impl Version<'_, '_> {
 
 /// The sinks in which one plain constant gives way to another, as when a default changes, each with its offset.
 pub(super) fn defaults(before: &Outputs, after: &Outputs, new: Version<'_, '_>) -> Vec<(Sink, i64)> {
-    let Version { program, function, .. } = new;
     let is_plain = |output: &Output| !output.is_computed && output.constants.len() == 1;
-    // Rust returns its errors through an argument or in a box.
-    let may_be_error = |output: &Output| {
-        names::is_rust(program.side.entity(function).name)
-            && output.sites.iter().any(|site| program.graph(function).can_skip(*site))
-    };
+    let may_be_error = |output: &Output| output.sites.iter().any(|site| new.may_write_error(*site));
     let replaced = after.iter().filter_map(|(key, is)| {
         let (sink, Part::Offset(offset)) = *key else { return None };
         let differs = match before.get(key) {

@@ -213,6 +213,12 @@ impl<'a, 'd> Program<'a, 'd> {
         signature.is_none_or(|signature| !signature.parameters.is_empty())
     }
 
+    /// The number of parameters of a function. `None` also for a clone, from which the compiler may have removed some.
+    pub(super) fn arity(&self, function: EntityId) -> Option<usize> {
+        let entity = Some(self.side.entity(function)).filter(|entity| !entity.name.contains('.'))?;
+        Some(self.debug?.signature_at(entity.address).ok()??.parameters.len())
+    }
+
     pub(super) fn returns(&self, callee: Target<'d>) -> bool {
         self.returns.get(callee, || match callee {
             Target::Imported(name) => !library::never_returns(name),

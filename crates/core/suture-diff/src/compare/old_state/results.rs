@@ -10,7 +10,7 @@ use super::library;
 use super::outputs::{Constant, Outputs, Sink, Version, defaults, differing};
 use super::phases::{Paths, Phase, Phases};
 use super::values::Source;
-use super::{callbacks, copies};
+use super::{callbacks, copies, recomputed};
 use crate::side::EntityId;
 
 /// A setter of an unknown library may take an object, an option and a value.
@@ -52,7 +52,8 @@ impl Change<'_, '_> {
             .or_else(|| self.unregistered())
             .or_else(|| self.kept(&sinks))
             .or_else(|| self.kept_default(&before, &after))
-            .or_else(|| copies::dropped(self, all));
+            .or_else(|| copies::dropped(self, all))
+            .or_else(|| recomputed::holder(self));
         let name = |id| self.old.program.name(id);
         let (why, variable) = match holder {
             Some(Holder::Variable(id)) => (format!("makes values that are kept in {}", name(id)), Some(id)),

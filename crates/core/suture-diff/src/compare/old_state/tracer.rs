@@ -23,8 +23,6 @@ const PUSHED_MAX: usize = 16;
 /// How often the function is traced again because a slot got another value.
 const PASSES_MAX: usize = 3;
 const LITERAL_LEN_MAX: u64 = 256;
-/// Separates the offsets from `rbp` from those from `rsp`.
-const FROM_RBP: i64 = 1 << 40;
 /// The numbers of the argument registers, and of those that a call preserves (psABI x86-64, 3.2.1).
 const ARGUMENTS: [usize; 6] = [7, 6, 2, 1, 8, 9];
 const PRESERVED: [usize; 7] = [3, 4, 5, 12, 13, 14, 15];
@@ -49,8 +47,6 @@ struct Operand {
 struct Tracer<'t, 'b, 'd> {
     side: &'t Side<'b, 'd>,
     graph: &'t Graph<'d>,
-    has_frame_pointer: bool,
-    depths: Vec<i64>,
     sets: Vec<Value>,
     numbers: FxHashMap<Value, Set>,
     /// Recent unions with their operands, by a hash of the operands.
@@ -66,15 +62,9 @@ struct Tracer<'t, 'b, 'd> {
 }
 
 pub(super) fn trace<'d>(side: &Side<'_, 'd>, graph: &Graph<'d>) -> Values {
-    let sets_up_frame = |pair: &[Instruction]| {
-        pair[0].mnemonic() != Mnemonic::Sub
-            && (pair[1].op0_register(), pair[1].op1_register()) == (Register::RBP, Register::RSP)
-    };
     let mut tracer = Tracer {
         side,
         graph,
-        has_frame_pointer: graph.code[graph.entry..].windows(2).take(4).any(sets_up_frame),
-        depths: graph.depths(),
         sets: vec![Vec::new()],
         numbers: FxHashMap::from_iter([(Vec::new(), EMPTY)]),
         unions: vec![[EMPTY; 3]; UNIONS_LEN],
@@ -145,7 +135,7 @@ impl Tracer<'_, '_, '_> {
             if slots == self.slots {
                 break;
             }
-            open = (0..graph.code.len()).map(|site| self.slot(site).is_some()).collect();
+            open = (0..graph.code.len()).map(|site| self.graph.slot(site).is_some()).collect();
         }
         before
     }
@@ -206,7 +196,7 @@ impl Tracer<'_, '_, '_> {
         for (site, (instruction, registers)) in self.graph.code.iter().zip(before).enumerate() {
             let Some(registers) = registers else { continue };
             if instruction.op0_kind() == OpKind::Memory {
-                found.slots.extend(self.slot(site).map(|slot| (site, slot)));
+                found.slots.extend(self.graph.slot(site).map(|slot| (site, slot)));
             }
             if instruction.rflags_read() != 0 {
                 found.tests.insert(site, value(registers[FLAGS]));
@@ -227,10 +217,10 @@ impl Tracer<'_, '_, '_> {
     fn pushed(&self, call: Site) -> Vec<Value> {
         let argument = |slot: i64| {
             let mut pushes = self.pushes.range(..call).rev().take(PUSHED_MAX);
-            let push = pushes.find(|(site, _)| self.depths[**site] == slot + 8).map(|(_, set)| set);
+            let push = pushes.find(|(site, _)| self.graph.depths()[**site] == slot + 8).map(|(_, set)| set);
             self.slots.get(&slot).or(push).map(|set| self.sets[*set as usize].clone())
         };
-        (self.depths[call]..).step_by(8).take(PUSHED_MAX).map_while(argument).collect()
+        (self.graph.depths()[call]..).step_by(8).take(PUSHED_MAX).map_while(argument).collect()
     }
 
     fn set(&mut self, mut sources: Value) -> Set {
@@ -334,7 +324,7 @@ impl Tracer<'_, '_, '_> {
                 }
             } else if instruction.op_kind(operand) != OpKind::Memory {
                 self.stores.insert(site, (registers[ARGUMENTS[0]], 0, value));
-            } else if let Some(slot) = self.slot(site) {
+            } else if let Some(slot) = self.graph.slot(site) {
                 let all = self.union(self.slots.get(&slot).copied().unwrap_or(EMPTY), value);
                 self.slots.insert(slot, all);
             } else {
@@ -358,7 +348,7 @@ impl Tracer<'_, '_, '_> {
             return known.value;
         }
         let sources = match kind {
-            OpKind::Register => vec![Source::Frame(self.depths[site])],
+            OpKind::Register => vec![Source::Frame(self.graph.depths()[site])],
             OpKind::Memory if instruction.mnemonic() == Mnemonic::Lea => self.sum(site, registers),
             OpKind::Memory => self.load(site, registers),
             _ => Vec::from_iter(match immediate_address(self.side, instruction) {
@@ -375,14 +365,14 @@ impl Tracer<'_, '_, '_> {
         };
         let value = self.set(sources);
         // The content of a slot also depends on the stores to it.
-        self.operands[site] = self.slot(site).is_none().then_some(Operand { inputs, value });
+        self.operands[site] = self.graph.slot(site).is_none().then_some(Operand { inputs, value });
         value
     }
 
     /// The result of `lea`.
     fn sum(&mut self, site: Site, registers: &Registers) -> Value {
         let instruction = &self.graph.code[site];
-        if let Some(slot) = self.slot(site) {
+        if let Some(slot) = self.graph.slot(site) {
             return vec![Source::Frame(slot)];
         }
         let (base, offset) = self.address(instruction, registers);
@@ -397,7 +387,7 @@ impl Tracer<'_, '_, '_> {
     fn load(&mut self, at: Site, registers: &Registers) -> Value {
         let instruction = &self.graph.code[at];
         let side = self.side;
-        if let Some(slot) = self.slot(at) {
+        if let Some(slot) = self.graph.slot(at) {
             // A struct is copied in pieces that hold several members.
             let covered = slot..slot.saturating_add(instruction.memory_size().size().max(1) as i64);
             let stored = self.slots.range(covered).flat_map(|(_, set)| &self.sets[*set as usize]);
@@ -426,16 +416,6 @@ impl Tracer<'_, '_, '_> {
             Source::Number(_) | Source::Literal(_) | Source::Slot(_) => None,
         };
         self.sets[base as usize].iter().filter_map(content).collect()
-    }
-
-    fn slot(&self, site: Site) -> Option<i64> {
-        let instruction = &self.graph.code[site];
-        let offset = instruction.memory_displacement64() as i64;
-        match instruction.memory_base() {
-            Register::RSP => Some(offset.wrapping_add(self.depths[site])),
-            Register::RBP if self.has_frame_pointer => Some(offset.wrapping_add(FROM_RBP)),
-            _ => None,
-        }
     }
 
     /// The base and the offset of a memory operand outside the frame.

@@ -60,6 +60,7 @@ pub(crate) enum Action {
 /// The effect of one instruction.
 #[derive(Debug, Clone)]
 pub(crate) struct Operation {
+    pub(crate) instruction: Instruction,
     pub(crate) bytes: Range<usize>,
     pub(crate) action: Action,
     pub(crate) reads: Vec<Place>,
@@ -234,6 +235,7 @@ fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) ->
     reads.extend((instruction.rflags_read() != 0).then_some(Place::Flags));
     writes.extend((instruction.rflags_modified() != 0).then_some(Place::Flags));
     Operation {
+        instruction: *instruction,
         bytes: instruction.ip() as usize..instruction.next_ip() as usize,
         action,
         reads,

@@ -1,0 +1,315 @@
+//! Fingerprints the values that x86-64 code computes, so that two builds of a function can be compared.
+//!
+//! Each input gets an arbitrary number, and the code is evaluated on those. Sums and products are really computed,
+//! because compilers write them in many ways. Other operations are hashed. Registers, spills and checks that leave the
+//! function don't affect the result.
+
+mod definitions;
+mod members;
+
+use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+use iced_x86::{FlowControl, Instruction, Mnemonic, OpKind, Register};
+use rustc_hash::FxHashMap;
+
+use self::definitions::{Definitions, Location};
+pub use self::members::{Members, Store, changed_calls};
+
+/// Stands for a value that a loop computes, or that is nested too deeply.
+const OPAQUE: u32 = 0x9e37_79b9;
+/// Stands for an address in the frame, and for a value that a caller or a callee has put there.
+const FRAME: u32 = 0x7f4a_7c15;
+/// Stands for the mask with which Go avoids a pointer past a slice. A new check can make it needless.
+const SIGN: u32 = 0x5c3b_9d21;
+const DEPTH_MAX: u32 = 64;
+
+/// One function, with the conventions of its compiler. An instruction is known by its position.
+pub trait Code {
+    /// All its instructions.
+    fn instructions(&self) -> &[Instruction];
+    /// The first that runs.
+    fn entry(&self) -> usize;
+    /// The returns and tail calls.
+    fn exits(&self) -> Vec<usize>;
+    /// For each instruction, those that can run next.
+    fn successors(&self) -> &[Vec<usize>];
+    /// Whether an instruction is in a loop.
+    fn is_repeated(&self, at: usize) -> bool;
+    /// The offset in the frame that an instruction refers to.
+    fn slot(&self, at: usize) -> Option<i64>;
+    /// A [`fingerprint`] of the symbol that a call or a memory operand names, which is the same in all builds.
+    fn symbol(&self, at: usize) -> Option<u32>;
+    /// The same for an immediate operand that is an address.
+    fn immediate_symbol(&self, _at: usize) -> Option<u32> {
+        None
+    }
+    /// The registers that a call is known to read.
+    fn arguments(&self, at: usize) -> Vec<Register>;
+    /// Those that it may read.
+    fn possible_arguments(&self, at: usize) -> Vec<Register> {
+        self.arguments(at)
+    }
+    /// Whether a call leaves a result in a register.
+    fn returns_in(&self, at: usize, register: Register) -> bool;
+}
+
+/// How a value is computed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct Formula {
+    /// The fingerprint on each path.
+    alternatives: BTreeSet<u32>,
+    /// Those of the conditions that choose the path.
+    conditions: BTreeSet<u32>,
+}
+
+impl Formula {
+    fn of(number: u32) -> Self {
+        Self { alternatives: [number].into(), conditions: BTreeSet::new() }
+    }
+
+    fn number(&self) -> u32 {
+        match self.alternatives.first() {
+            Some(only) if self.alternatives.len() == 1 => *only,
+
+            _ => fingerprint(self),
+        }
+    }
+
+    /// Whether it can yield a value that none of the `others` yields, under whatever condition.
+    pub fn is_lost(&self, others: &[Self]) -> bool {
+        let is_known = |number: &u32| others.iter().any(|other| other.alternatives.contains(number));
+        !self.alternatives.iter().all(|number| *number == OPAQUE || is_known(number))
+    }
+}
+
+/// The arbitrary number that stands for something.
+pub fn fingerprint(value: impl Hash) -> u32 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish() as u32
+}
+
+/// A sum of products. A compiler may shift and scale the variable of a loop, so a sum with one says nothing.
+fn sum<const N: usize>(terms: [(u32, u32); N]) -> u32 {
+    if terms.iter().any(|(factor, value)| [*factor, *value].contains(&OPAQUE)) {
+        return OPAQUE;
+    }
+    terms.iter().map(|(factor, value)| factor.wrapping_mul(*value)).fold(0, u32::wrapping_add)
+}
+
+/// The formulas of one function, which are computed on demand.
+pub struct Formulas<C> {
+    code: C,
+    definitions: Definitions,
+    known: FxHashMap<(usize, Location), Formula>,
+    /// The parameters, in the terms of a caller.
+    passed: Vec<(Location, Formula)>,
+    depth: u32,
+}
+
+impl<C: Code> Formulas<C> {
+    /// Takes time in proportion to the length of the function.
+    pub fn new(code: C) -> Self {
+        Self {
+            definitions: Definitions::new(&code),
+            code,
+            known: FxHashMap::default(),
+            passed: Vec::new(),
+            depth: 0,
+        }
+    }
+
+    /// The formulas of the function that is called `at` an instruction, in the terms of this one.
+    pub fn of_callee(&mut self, at: usize, callee: C) -> Self {
+        let registers = self.code.possible_arguments(at).into_iter();
+        let passed = registers.map(|register| (Location::of(register), self.held(at, register))).collect();
+        Self { passed, ..Self::new(callee) }
+    }
+
+    /// The value that an instruction writes to its first operand. For a call, it describes the callee and its arguments.
+    pub fn written(&mut self, at: usize) -> Formula {
+        self.result(at, Location::Slot(0))
+    }
+
+    /// A fingerprint of the address of a store, and its length. `None` if it fills a buffer with bytes.
+    pub fn member(&mut self, at: usize) -> Option<(u32, usize)> {
+        let instruction = self.code.instructions()[at];
+        let (address, len) = (self.address(at), instruction.memory_size().size());
+        let is_buffer = len == 1 && instruction.memory_index() != Register::None;
+        let address = if address == OPAQUE { instruction.memory_displacement32() } else { address };
+        (instruction.op0_kind() == OpKind::Memory && !is_buffer).then_some((address, len))
+    }
+
+    /// Whether an instruction runs in each call, or in each that runs one of the `others`. The outcome of a new check does neither.
+    pub fn is_usual(&self, at: usize, others: &[usize]) -> bool {
+        let (code, exits) = (&self.code, self.code.exits());
+        let before = definitions::reached(code.successors(), code.entry(), Some(at));
+        others.iter().copied().chain([code.entry()]).any(|other| {
+            let after = definitions::reached(code.successors(), other, Some(at));
+            !before[other] && definitions::reached(code.successors(), at, None)[other]
+                || after[at] && exits.iter().all(|exit| *exit == at || !after[*exit])
+        })
+    }
+
+    /// The value that a register has before an instruction.
+    pub fn held(&mut self, at: usize, register: Register) -> Formula {
+        self.read(at, Location::of(register))
+    }
+
+    /// The result of the function at a return or a tail call.
+    pub fn returned(&mut self, at: usize, register: Register) -> Formula {
+        if self.code.instructions()[at].flow_control() == FlowControl::Return {
+            self.held(at, register)
+        } else {
+            self.result(at, Location::of(register))
+        }
+    }
+
+    fn read(&mut self, at: usize, location: Location) -> Formula {
+        let writers = self.definitions.reaching(&self.code, at, location);
+        let is_choice = writers.len() > 1;
+        if is_choice && writers.iter().flatten().any(|writer| self.code.is_repeated(*writer)) {
+            return Formula::of(OPAQUE);
+        }
+        let mut parts = Vec::new();
+        for writer in &writers {
+            parts.push(match *writer {
+                Some(writer) => self.result(writer, location),
+                None => self.parameter(location),
+            });
+        }
+        // The other paths are the loop's special cases, which the compiler chooses.
+        if parts.contains(&Formula::of(OPAQUE)) {
+            return Formula::of(OPAQUE);
+        }
+        parts.dedup();
+        let mut found = Formula::default();
+        if parts.len() > 1 {
+            for (branch, condition) in self.definitions.choosing(&self.code, at, &writers) {
+                found.conditions.insert(fingerprint((condition, self.read(branch, Location::Flags))));
+            }
+        }
+        for part in parts {
+            found.alternatives.extend(part.alternatives);
+            found.conditions.extend(part.conditions);
+        }
+        found
+    }
+
+    fn parameter(&self, location: Location) -> Formula {
+        match (location, self.passed.iter().find(|(passed, _)| *passed == location)) {
+            (_, Some((_, argument))) => argument.clone(),
+            // Go keeps zero in it.
+            (Location::Register(Register::ZMM15), _) => Formula::of(0),
+            (Location::Register(register), _) => Formula::of(fingerprint(register)),
+            _ => Formula::of(FRAME),
+        }
+    }
+
+    fn result(&mut self, at: usize, location: Location) -> Formula {
+        if let Some(known) = self.known.get(&(at, location)) {
+            return known.clone();
+        }
+        self.known.insert((at, location), Formula::of(OPAQUE));
+        self.depth += 1;
+        let found = if self.depth > DEPTH_MAX { Formula::of(OPAQUE) } else { self.evaluate(at, location) };
+        self.depth -= 1;
+        self.known.insert((at, location), found.clone());
+        found
+    }
+
+    fn evaluate(&mut self, at: usize, location: Location) -> Formula {
+        use Mnemonic as M;
+        let instruction = self.code.instructions()[at];
+        let first = instruction.op0_register();
+        let is_twice = first != Register::None && first == instruction.op1_register();
+        let last = instruction.op_count().saturating_sub(1);
+        let mut operand = |number| self.operand(at, number).number();
+        Formula::of(match instruction.mnemonic() {
+            M::Xor | M::Pxor | M::Xorps if is_twice => 0,
+            M::Test if is_twice => operand(0),
+            M::Add => sum([(1, operand(0)), (1, operand(1))]),
+            M::Sub => sum([(1, operand(0)), (u32::MAX, operand(1))]),
+            M::Cmp => operand(0).wrapping_sub(operand(1)),
+            M::Inc => sum([(1, operand(0)), (1, 1)]),
+            M::Dec => sum([(1, operand(0)), (u32::MAX, 1)]),
+            M::Neg => sum([(u32::MAX, operand(0))]),
+            M::Imul if last > 0 => sum([(operand(last - 1), operand(last))]),
+            M::Shl if operand(1) < 16 => sum([(1 << operand(1), operand(0))]),
+            M::Sar if operand(1) == 63 => SIGN,
+            M::And if [operand(0), operand(1)].contains(&SIGN) => operand(0) ^ operand(1) ^ SIGN,
+            M::And | M::Test => fingerprint((M::And, BTreeSet::from([operand(0), operand(1)]))),
+            name @ (M::Or | M::Xor) => fingerprint((name, BTreeSet::from([operand(0), operand(1)]))),
+            M::Lea => self.address(at),
+            M::Cdqe | M::Cwde => return self.held(at, Register::RAX),
+            M::Xchg if location == Location::of(instruction.op1_register()) => return self.operand(at, 0),
+            M::Movzx if self.definitions.narrows(&self.code, at) => {
+                fingerprint((instruction.op1_register().size(), self.operand(at, 1)))
+            }
+            M::Mov
+            | M::Movzx
+            | M::Movsx
+            | M::Movsxd
+            | M::Movd
+            | M::Movq
+            | M::Movss
+            | M::Movsd
+            | M::Movaps
+            | M::Movapd
+            | M::Movups
+            | M::Movdqa
+            | M::Movdqu
+            | M::Xchg => return self.operand(at, 1),
+            _ if instruction.flow_control() != FlowControl::Next => {
+                let arguments: Vec<_> =
+                    self.code.arguments(at).into_iter().map(|register| self.held(at, register)).collect();
+                fingerprint((self.code.symbol(at), arguments, location))
+            }
+            name => {
+                let (operands, implied) = self.definitions.inputs(&instruction);
+                let mut inputs: Vec<_> =
+                    operands.into_iter().map(|number| self.operand(at, number)).collect();
+                inputs.extend(implied.map(|location| self.read(at, location)));
+                fingerprint((name, inputs))
+            }
+        })
+    }
+
+    fn operand(&mut self, at: usize, number: u32) -> Formula {
+        let instruction = self.code.instructions()[at];
+        match (instruction.op_kind(number), self.code.slot(at)) {
+            (OpKind::Register, _) if instruction.op_register(number) == Register::RSP => Formula::of(FRAME),
+            (OpKind::Register, _) => self.held(at, instruction.op_register(number)),
+            (OpKind::Memory, Some(slot)) => self.read(at, Location::Slot(slot)),
+            (OpKind::Memory, None) => Formula::of(match self.address(at) {
+                OPAQUE => OPAQUE,
+                address => fingerprint(address),
+            }),
+            _ => {
+                let immediate = instruction.try_immediate(number).unwrap_or(0);
+                let is_short = u32::try_from(immediate).is_ok() || i32::try_from(immediate as i64).is_ok();
+                let symbol = self.code.immediate_symbol(at);
+                Formula::of(symbol.unwrap_or(if is_short {
+                    immediate as u32
+                } else {
+                    fingerprint(immediate)
+                }))
+            }
+        }
+    }
+
+    /// A fingerprint of the address in the memory operand of an instruction.
+    pub fn address(&mut self, at: usize) -> u32 {
+        if self.code.slot(at).is_some() {
+            return FRAME;
+        }
+        let instruction = self.code.instructions()[at];
+        let [base, index] = [instruction.memory_base(), instruction.memory_index()]
+            .map(|register| if register.is_gpr() { self.held(at, register).number() } else { 0 });
+        let offset =
+            if instruction.is_ip_rel_memory_operand() { 0 } else { instruction.memory_displacement32() };
+        let start = self.code.symbol(at).unwrap_or(offset);
+        sum([(1, start), (1, base), (instruction.memory_index_scale(), index)])
+    }
+}

@@ -1,0 +1,156 @@
+//! Finds the instructions that may have written a register, the flags or a slot of the frame.
+
+use std::collections::BTreeSet;
+
+use iced_x86::{ConditionCode, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
+
+use super::Code;
+use crate::dataflow::{reads, writes};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Location {
+    Register(Register),
+    Slot(i64),
+    Flags,
+}
+
+impl Location {
+    pub(super) fn of(register: Register) -> Self {
+        Self::Register(register.full_register())
+    }
+}
+
+pub(super) struct Definitions {
+    previous: Vec<Vec<usize>>,
+    /// The locations that each instruction writes, once a search has passed it.
+    written: Vec<Option<Vec<Location>>>,
+    info: InstructionInfoFactory,
+}
+
+impl Definitions {
+    pub(super) fn new(code: &impl Code) -> Self {
+        let mut previous = vec![Vec::new(); code.instructions().len()];
+        for (from, targets) in code.successors().iter().enumerate() {
+            for to in targets {
+                previous[*to].push(from);
+            }
+        }
+        Self { written: vec![None; previous.len()], previous, info: InstructionInfoFactory::new() }
+    }
+
+    /// The writers of the value that an instruction finds in a location. `None` stands for the caller.
+    pub(super) fn reaching(&mut self, code: &impl Code, at: usize, location: Location) -> Vec<Option<usize>> {
+        let (mut found, mut open, mut seen) = (Vec::new(), vec![at], vec![false; self.previous.len()]);
+        while let Some(at) = open.pop() {
+            if at == code.entry() {
+                found.push(None);
+            }
+            for index in 0..self.previous[at].len() {
+                let before = self.previous[at][index];
+                if std::mem::replace(&mut seen[before], true) {
+                    continue;
+                }
+                if self.writes(code, before, location) {
+                    found.push(Some(before));
+                } else {
+                    open.push(before);
+                }
+            }
+        }
+        found
+    }
+
+    fn writes(&mut self, code: &impl Code, at: usize, location: Location) -> bool {
+        let instruction = &code.instructions()[at];
+        if instruction.mnemonic() == Mnemonic::Call {
+            return matches!(location, Location::Register(register) if code.returns_in(at, register));
+        }
+        let written = self.written[at].get_or_insert_with(|| {
+            let info = self.info.info(instruction);
+            let registers = info.used_registers().iter().filter(|used| writes(used.access()));
+            let is_store = instruction.op0_kind() == OpKind::Memory && writes(info.op0_access());
+            registers
+                .map(|used| Location::of(used.register()))
+                .chain(code.slot(at).filter(|_| is_store).map(Location::Slot))
+                .chain((instruction.rflags_modified() != 0).then_some(Location::Flags))
+                .collect()
+        });
+        written.contains(&location)
+    }
+
+    /// The last branches before these writers whose other side also leads to `user`, with the conditions for the writers.
+    pub(super) fn choosing(
+        &self,
+        code: &impl Code,
+        user: usize,
+        writers: &[Option<usize>],
+    ) -> Vec<(usize, ConditionCode)> {
+        let leads_there = reached(&self.previous, user, None);
+        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut open: Vec<_> = writers.iter().flatten().copied().collect();
+        while let Some(at) = open.pop() {
+            for &before in &self.previous[at] {
+                let mut branch = code.instructions()[before];
+                if !branch.is_jcc_short_or_near() {
+                    open.extend(
+                        (branch.mnemonic() != Mnemonic::Call && seen.insert(before)).then_some(before),
+                    );
+                } else if code.successors()[before].iter().all(|next| leads_there[*next]) {
+                    if before + 1 == at {
+                        branch.negate_condition_code();
+                    }
+                    found.push((before, branch.condition_code()));
+                }
+            }
+        }
+        found
+    }
+
+    /// Whether an extension drops bits that its register may have, as a mask does.
+    pub(super) fn narrows(&mut self, code: &impl Code, at: usize) -> bool {
+        let (register, mut open, mut seen) =
+            (code.instructions()[at].op1_register(), vec![at], BTreeSet::new());
+        while let Some(at) = open.pop().filter(|_| register != Register::None) {
+            for writer in self.reaching(code, at, Location::of(code.instructions()[at].op1_register())) {
+                let Some(writer) = writer else { return true };
+                let instruction = &code.instructions()[writer];
+                match (instruction.mnemonic(), instruction.op1_kind()) {
+                    (Mnemonic::Mov, OpKind::Register) => open.extend(seen.insert(writer).then_some(writer)),
+                    (Mnemonic::Movzx | Mnemonic::Call, _) => {}
+                    _ if instruction.op0_register().size() > register.size() => return true,
+                    _ => {}
+                }
+            }
+        }
+        false
+    }
+
+    /// The operands that an instruction reads, and the location that it reads without naming it.
+    pub(super) fn inputs(&mut self, instruction: &Instruction) -> (Vec<u32>, Option<Location>) {
+        let info = self.info.info(instruction);
+        // The result of `sbb` with one register is the carry alone, and a conditional move may keep its destination.
+        let is_carry = instruction.mnemonic() == Mnemonic::Sbb
+            && instruction.op0_register() == instruction.op1_register();
+        let is_read = |number: &u32| {
+            !is_carry && (reads(info.op_access(*number)) || info.op_access(*number) == OpAccess::CondWrite)
+        };
+        let implied = match instruction.mnemonic() {
+            Mnemonic::Mul | Mnemonic::Imul | Mnemonic::Div | Mnemonic::Idiv => {
+                Some(Location::of(Register::RAX))
+            }
+            _ => (instruction.rflags_read() != 0).then_some(Location::Flags),
+        };
+        ((0..instruction.op_count()).filter(is_read).collect(), implied)
+    }
+}
+
+/// For each instruction, whether `edges` lead there from `start` without passing `end`.
+pub(super) fn reached(edges: &[Vec<usize>], start: usize, end: Option<usize>) -> Vec<bool> {
+    let (mut found, mut open) = (vec![false; edges.len()], vec![start]);
+    while let Some(at) = open.pop() {
+        if !std::mem::replace(&mut found[at], true) && Some(at) != end {
+            open.extend(&edges[at]);
+        }
+    }
+    found
+}

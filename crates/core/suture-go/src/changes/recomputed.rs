@@ -1,0 +1,188 @@
+//! Finds fields and results whose value the fix computes in another way, such as rights with a narrower mask.
+
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
+use suture_diff::formulas::{Formulas, Members, Store, changed_calls};
+
+use super::copies::{self, written};
+use super::edits::{Edit, Edits};
+use crate::analysis::{
+    Analysis, Body, Change, Function, Keeper, Output, Search, Sink, is_parser, is_plain, reach,
+};
+use crate::arch::{Action, PASSED, Place};
+use crate::link_map::Id;
+use crate::names;
+
+/// The fingerprint of an address, and a length.
+type Field = (u32, usize);
+
+/// The memory that a step changes.
+struct Target<'d> {
+    sink: Sink<'d>,
+    /// The place of the pointer to it.
+    base: Option<Place>,
+    /// False if a callee can skip the store.
+    is_certain: bool,
+}
+
+/// The keepers of values that the new version would have computed in another way, or would have reset.
+pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<Keeper> {
+    let (old, function) = (&edits.sides[0], edit.ids[0]);
+    let mut formulas = [0, 1].map(|side| edits.sides[side].formulas(edit.ids[side]));
+    let calls = changed_calls(&mut formulas);
+    let fields = Members::new(
+        [0, 1].map(|side| stores(&edits.sides[side], edit.ids[side], &mut formulas[side], &calls[side])),
+    );
+    let (body, mut outputs) = (old.body(function), results(edits, edit, &mut formulas));
+    let (mut found, mut pointers) = unset(edits, edit, &fields, &formulas[1]);
+    let live = LazyCell::new(|| old.outside_tests(function));
+    for (_, &Store { at, ref detail, .. }) in fields.replaced().filter(|(_, store)| live.contains(&store.at))
+    {
+        match detail.base {
+            None => found.extend(body.target(at).map(Keeper::Variable)),
+            Some(base) if body.steps[at].action == Action::Store => {
+                outputs.extend(
+                    edit.outputs[0].iter().filter(|output| output.at == at && output.functions.is_empty()),
+                );
+                found.extend(copies::serving_owner(old, function, (at, base)));
+            }
+            Some(base) => pointers.push((at, base)),
+        }
+    }
+    let outputs: Vec<_> = outputs.into_iter().map(|output| (output, Change::Computed)).collect();
+    found.extend(pointers.iter().filter_map(|pointer| copies::serving_owner(old, function, *pointer)));
+    found.extend(Search::owners(old, function, &pointers));
+    found.extend(Search::keepers(old, function, &outputs));
+    found
+}
+
+/// That of a store, or of a removal from a map. Atomic updates are those of locks and counts.
+fn target<'d>(body: &Body<'d>, at: usize) -> Option<Target<'d>> {
+    let (step, callee) = (&body.steps[at], body.callee(at));
+    let (sink, base) = if callee.starts_with("runtime.mapdelete") || callee == "runtime.mapclear" {
+        (Sink::Argument(callee, PASSED[1]), Some(PASSED[1]))
+    } else {
+        (
+            written(body, at).filter(|_| !step.instruction.has_lock_prefix())?,
+            step.pointer.map(|(base, _)| base),
+        )
+    };
+    Some(Target { sink, base, is_certain: true })
+}
+
+/// Those of a function, and those that the callees at `calls` make through their parameters.
+fn stores<'a, 'd>(
+    analysis: &'a Analysis<'a, 'd>,
+    function: Id,
+    formulas: &mut Formulas<Function<'a, 'd>>,
+    calls: &BTreeSet<usize>,
+) -> Vec<(Field, Store<Target<'d>>)> {
+    let body = analysis.body(function);
+    let describe = |at| {
+        let detail = target(&body, at)?;
+        let field = if body.steps[at].action == Action::Call { (0, 0) } else { formulas.member(at)? };
+        let is_work = body.steps[at].action != Action::Call
+            && (is_counter(analysis, &body, formulas, at) || body.appends(at));
+        Some((field, Store { at, value: formulas.written(at), is_work, detail }))
+    };
+    let mut found: Vec<_> = (0..body.steps.len()).filter_map(describe).flat_map(words).collect();
+    for &at in calls.iter().filter(|at| !names::is_standard(body.callee(**at))) {
+        let Some(id) = body.target(at).filter(|_| body.steps[at].action == Action::Call) else { continue };
+        let (callee, mut inner) = (analysis.body(id), formulas.of_callee(at, analysis.code(id)));
+        for (field, store) in stores(analysis, id, &mut inner, &BTreeSet::new()) {
+            if let Some([(None, place)]) =
+                store.detail.base.map(|base| callee.origins(store.at, base)).as_deref()
+            {
+                let detail =
+                    Target { base: Some(*place), is_certain: inner.is_usual(store.at, &[]), ..store.detail };
+                found.push((field, Store { at, detail, ..store }));
+            }
+        }
+    }
+    found
+}
+
+/// Splits a store that clears or copies two fields at once.
+fn words(((address, len), store): (Field, Store<Target<'_>>)) -> Vec<(Field, Store<Target<'_>>)> {
+    let (16, Sink::Field(offset)) = (len, store.detail.sink) else { return vec![((address, len), store)] };
+    let detail = Target { sink: Sink::Field(offset.wrapping_add(8)), ..store.detail };
+    let second = Store { value: store.value.clone(), detail, ..store };
+    vec![((address, 8), store), ((address.wrapping_add(8), 8), second)]
+}
+
+/// Whether a store adds to the value that it replaces, as that of a count or of a parser's position does.
+fn is_counter(
+    analysis: &Analysis<'_, '_>,
+    body: &Body<'_>,
+    formulas: &mut Formulas<Function<'_, '_>>,
+    store: usize,
+) -> bool {
+    let memory = |at: usize| (body.target(at), body.steps[at].pointer.map(|(_, offset)| offset));
+    let summands = |at: usize| {
+        let step = &body.steps[at];
+        let parses =
+            step.action == Action::Call && body.target(at).is_some_and(|callee| is_parser(analysis, callee));
+        let places = step.reads.iter().filter(move |_| at == store || parses || step.lowers.is_some());
+        places.flat_map(move |place| body.origins(at, *place)).filter_map(|(origin, _)| origin)
+    };
+    body.steps[store].lowers.is_some()
+        || reach([store], usize::MAX, summands).into_iter().any(|at| {
+            at != store && memory(at) == memory(store) && formulas.address(at) == formulas.address(store)
+        })
+}
+
+/// The truth values and numbers that only the old version returns.
+fn results<'e, 'd>(
+    edits: &Edits<'_, '_>,
+    edit: &'e Edit<'d>,
+    formulas: &mut [Formulas<Function<'_, '_>>; 2],
+) -> Vec<&'e Output<'d>> {
+    let is_lost = |was: &&Output<'d>| {
+        let Sink::Result(Place::Register(register)) = was.sink else { return false };
+        let same = edit.outputs[1].iter().filter(|is| is.sink == was.sink);
+        let after: Vec<_> = same.map(|is| formulas[1].held(is.at, register)).collect();
+        formulas[0].held(was.at, register).is_lost(&after)
+    };
+    edit.outputs[0].iter().filter(|was| is_plain(&edits.sides[0], edit.ids[0], was)).filter(is_lost).collect()
+}
+
+/// The variables and the parameters with a field that only the new version sets.
+fn unset(
+    edits: &Edits<'_, '_>,
+    edit: &Edit<'_>,
+    fields: &Members<Field, Target<'_>>,
+    formulas: &Formulas<Function<'_, '_>>,
+) -> (Vec<Keeper>, Vec<(usize, Place)>) {
+    let ([old, new], [before, after]) = (&edits.sides, edit.ids);
+    let (body, mut variables, mut parameters) = (new.body(after), Vec::new(), Vec::new());
+    // The fix may have changed the way to the object, or may have inlined a callee.
+    let is_gone =
+        |id: &Id| old.is_function(*id) && new.targets(after).all(|is| new.name(is) != old.name(*id));
+    let was_set = |sink| {
+        old.targets(before).filter(is_gone).chain([before]).map(|id| old.body(id)).any(|was| {
+            (0..was.steps.len()).any(|at| target(&was, at).is_some_and(|other| other.sink == sink))
+        })
+    };
+    for (field, Store { at, detail, .. }) in fields.added(formulas) {
+        if !detail.is_certain || !fields.was_set(field) && was_set(detail.sink) {
+            continue;
+        }
+        let base = |step: usize| {
+            if step == *at { detail.base } else { body.steps[step].pointer.map(|(base, _)| base) }
+        };
+        let origins = |step: usize| {
+            base(step).into_iter().flat_map(|base| body.origins(step, base)).collect::<Vec<_>>()
+        };
+        for step in
+            reach([*at], usize::MAX, |step| origins(step).into_iter().filter_map(|(origin, _)| origin))
+        {
+            parameters.extend(
+                origins(step).into_iter().filter(|(origin, _)| origin.is_none()).map(|(_, place)| (0, place)),
+            );
+            let variable = body.target(step).filter(|id| new.is_variable(*id));
+            variables.extend(variable.and_then(|id| edits.pairs.old_of(id)).map(Keeper::Variable));
+        }
+    }
+    (variables, parameters)
+}
