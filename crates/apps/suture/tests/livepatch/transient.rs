@@ -12,25 +12,31 @@ fn held_by(holder: &str, options: &str) -> Pair {
 
 #[test]
 fn the_patcher_waits_for_each_function_that_may_own_a_value() {
-    for options in
-        ["-C opt-level=0", "-C opt-level=3", "-C opt-level=2 -C lto=thin -C symbol-mangling-version=v0"]
-    {
-        let pair = held_by("none", options);
-        let report = pair.diff();
-        assert!(report["notes"].to_string().contains("no value of it outlives a call"), "{report}");
-        let is_owner = |function: &&Value| function["why"] == "it holds a value whose layout changes";
-        let changed = report["changed"].as_array().unwrap();
-        let owners: Vec<_> = changed.iter().filter(is_owner).map(|function| &function["name"]).collect();
-        assert!(owners.contains(&&"fixture::slowly".into()) && owners.len() <= 3, "{options}: {owners:?}");
-        let mut target = pair.start();
-        for (verb, expected) in [("apply", "TooLong(5)"), ("revert", "NoNumber(5)")] {
-            assert_eq!(target.ask("hold"), "held");
-            let ran = pair.operate(&[verb], &target, &["--deadline", "50ms"]);
-            assert!(ran.outcome() == "refused" && ran.json.to_string().contains("slowly"), "{ran:?}");
-            assert_eq!(target.ask("release"), "NoNumber(1)");
-            assert_eq!(pair.operate(&[verb], &target, &LONG).outcome(), "done");
-            assert_eq!([target.ask("abcde"), target.ask("ab")], [expected, "NoNumber(2)"], "{options}");
-        }
+    waits_for_owners("-C opt-level=0");
+    waits_for_owners("-C opt-level=3");
+}
+
+#[test]
+fn deep_the_patcher_waits_for_owners_after_link_time_optimisation() {
+    waits_for_owners("-C opt-level=2 -C lto=thin -C symbol-mangling-version=v0");
+}
+
+fn waits_for_owners(options: &str) {
+    let pair = held_by("none", options);
+    let report = pair.diff();
+    assert!(report["notes"].to_string().contains("no value of it outlives a call"), "{report}");
+    let is_owner = |function: &&Value| function["why"] == "it holds a value whose layout changes";
+    let changed = report["changed"].as_array().unwrap();
+    let owners: Vec<_> = changed.iter().filter(is_owner).map(|function| &function["name"]).collect();
+    assert!(owners.contains(&&"fixture::slowly".into()) && owners.len() <= 3, "{options}: {owners:?}");
+    let mut target = pair.start();
+    for (verb, expected) in [("apply", "TooLong(5)"), ("revert", "NoNumber(5)")] {
+        assert_eq!(target.ask("hold"), "held");
+        let ran = pair.operate(&[verb], &target, &["--deadline", "50ms"]);
+        assert!(ran.outcome() == "refused" && ran.json.to_string().contains("slowly"), "{ran:?}");
+        assert_eq!(target.ask("release"), "NoNumber(1)");
+        assert_eq!(pair.operate(&[verb], &target, &LONG).outcome(), "done");
+        assert_eq!([target.ask("abcde"), target.ask("ab")], [expected, "NoNumber(2)"], "{options}");
     }
 }
 

@@ -68,7 +68,7 @@ impl<K: Ord, T> Members<K, T> {
     }
 }
 
-/// The calls of each version that the other one doesn't make with the same arguments.
+/// All calls of the functions that only one version calls with some arguments.
 pub fn changed_calls(versions: &mut [Formulas<impl Code>; 2]) -> [BTreeSet<usize>; 2] {
     let calls = versions.each_mut().map(|formulas| {
         let (code, all) = (&formulas.code, formulas.code.instructions());
@@ -76,11 +76,13 @@ pub fn changed_calls(versions: &mut [Formulas<impl Code>; 2]) -> [BTreeSet<usize
             .filter(|at| all[*at].mnemonic() == Mnemonic::Call && !code.successors()[*at].is_empty());
         let tails = code.exits().into_iter().filter(|at| all[*at].flow_control() != FlowControl::Return);
         let sites: Vec<_> = returning.chain(tails).collect();
-        sites.into_iter().map(|at| (at, formulas.written(at))).collect::<Vec<_>>()
+        sites.into_iter().map(|at| (at, (formulas.code.symbol(at), formulas.written(at)))).collect::<Vec<_>>()
     });
-    [0, 1].map(|side| {
-        let known: HashSet<_> = calls[1 - side].iter().map(|(_, call)| call).collect();
-        calls[side].iter().filter(|(_, call)| !known.contains(call)).map(|(at, _)| *at).collect()
+    let [before, after]: [HashSet<_>; 2] =
+        calls.each_ref().map(|all| all.iter().map(|(_, call)| call).collect());
+    let changed: BTreeSet<_> = before.symmetric_difference(&after).map(|(callee, _)| *callee).collect();
+    calls.each_ref().map(|all| {
+        all.iter().filter(|(_, (callee, _))| changed.contains(callee)).map(|(at, _)| *at).collect()
     })
 }
 

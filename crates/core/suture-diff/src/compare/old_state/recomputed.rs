@@ -17,8 +17,8 @@ use crate::formulas::{Formula, Formulas, Members, Store, changed_calls};
 /// In so many levels of callees, the old version may have made a store that the new one has inlined.
 const CALLEES_MAX: u32 = 2;
 
-/// An object, the start and the end of some of its bytes, and the callee that has returned it.
-type Member = (Object, i64, i64, Option<String>);
+/// An object, the start and the end of some of its bytes, and the callees that may have returned it.
+type Member = (Object, i64, i64, BTreeSet<String>);
 
 /// The holder of a value that the new version would have computed in another way, or would have reset.
 pub(super) fn holder(change: &Change<'_, '_>) -> Option<Holder> {
@@ -46,12 +46,16 @@ fn stores<'a, 'd>(
             write.place(version).filter(|_| write.len.is_some() || write.value == [Source::Number(0)])?;
         // The offsets in a loop that fills a new array depend on how it is unrolled.
         let is_stepped = write.steps() > usize::from(!write.is_indexed);
-        let maker = write.base.iter().find_map(|source| match source {
-            Source::Result(site) | Source::InResult(site) if object.0 == Sink::Allocation => {
-                Some(version.callee(*site))
-            }
-            _ => None,
-        });
+        let makers: BTreeSet<_> = write
+            .base
+            .iter()
+            .filter_map(|source| match source {
+                Source::Result(site) | Source::InResult(site) if object.0 == Sink::Allocation => {
+                    Some(version.callee(*site))
+                }
+                _ => None,
+            })
+            .collect();
         let value = match write.in_callee {
             _ if is_stepped && object.0 == Sink::Allocation => return None,
             Some((function, store)) => callees
@@ -63,7 +67,7 @@ fn stores<'a, 'd>(
             None => formulas.written(write.site),
         };
         Some((
-            (object, bytes.start, bytes.end, maker),
+            (object, bytes.start, bytes.end, makers),
             Store { at: write.site, value, is_work: !write.sets_member(), detail: write },
         ))
     };
