@@ -170,7 +170,11 @@ impl<C: Code> Formulas<C> {
         let writers = self.definitions.reaching(&self.code, at, location);
         let is_choice = writers.len() > 1;
         if is_choice && writers.iter().flatten().any(|writer| self.code.is_repeated(*writer)) {
-            return Formula::of(OPAQUE);
+            return match self.definitions.only_origin(&self.code, at, location) {
+                Some((Some(writer), location)) => self.result(writer, location),
+                Some((None, location)) => self.parameter(location),
+                None => Formula::of(OPAQUE),
+            };
         }
         let mut parts = Vec::new();
         for writer in &writers {

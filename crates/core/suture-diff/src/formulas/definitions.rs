@@ -60,6 +60,26 @@ impl Definitions {
         found
     }
 
+    /// The one writer of a value that a loop only spills and reloads, with the location that it writes.
+    pub(super) fn only_origin(
+        &mut self,
+        code: &impl Code,
+        at: usize,
+        location: Location,
+    ) -> Option<(Option<usize>, Location)> {
+        let (mut found, mut open, mut seen) = (None, vec![(at, location)], BTreeSet::new());
+        while let Some((at, location)) = open.pop() {
+            for writer in self.reaching(code, at, location) {
+                match writer.and_then(|copy| Some((copy, copied(code, copy)?))) {
+                    Some(copy) => open.extend(seen.insert(copy.0).then_some(copy)),
+                    None if *found.get_or_insert((writer, location)) != (writer, location) => return None,
+                    None => {}
+                }
+            }
+        }
+        found
+    }
+
     fn writes(&mut self, code: &impl Code, at: usize, location: Location) -> bool {
         let instruction = &code.instructions()[at];
         if instruction.mnemonic() == Mnemonic::Call {
@@ -141,6 +161,18 @@ impl Definitions {
             _ => (instruction.rflags_read() != 0).then_some(Location::Flags),
         };
         ((0..instruction.op_count()).filter(is_read).collect(), implied)
+    }
+}
+
+/// The register or the slot that an instruction moves.
+fn copied(code: &impl Code, at: usize) -> Option<Location> {
+    let instruction = &code.instructions()[at];
+    match (instruction.mnemonic(), instruction.op1_kind()) {
+        (Mnemonic::Mov, OpKind::Register) if instruction.op1_register() != Register::RSP => {
+            Some(Location::of(instruction.op1_register()))
+        }
+        (Mnemonic::Mov, OpKind::Memory) => code.slot(at).map(Location::Slot),
+        _ => None,
     }
 }
 

@@ -111,7 +111,7 @@ fn words(((address, len), store): (Field, Store<Target<'_>>)) -> Vec<(Field, Sto
     vec![((address, 8), store), ((address.wrapping_add(8), 8), second)]
 }
 
-/// Whether a store adds to the value that it replaces, as that of a count or of a parser's position does.
+/// Whether a store adds to the value that it replaces, as that of a count, a list or a parser's position does.
 fn is_counter(
     analysis: &Analysis<'_, '_>,
     body: &Body<'_>,
@@ -123,7 +123,9 @@ fn is_counter(
         let step = &body.steps[at];
         let parses =
             step.action == Action::Call && body.target(at).is_some_and(|callee| is_parser(analysis, callee));
-        let places = step.reads.iter().filter(move |_| at == store || parses || step.lowers.is_some());
+        let places = step.reads.iter().filter(move |_| {
+            at == store || parses || body.callee(at).starts_with("runtime.growslice") || step.lowers.is_some()
+        });
         places.flat_map(move |place| body.origins(at, *place)).filter_map(|(origin, _)| origin)
     };
     body.steps[store].lowers.is_some()

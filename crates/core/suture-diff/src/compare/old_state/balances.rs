@@ -84,22 +84,22 @@ impl Balance {
     }
 }
 
-/// Whether an instruction writes a lock that the old version of a changed function waits for.
+/// Whether an instruction writes a lock that a changed function waits for. The switch waits until such a lock is free.
 pub(super) fn writes_lock(version: Version<'_, '_>, site: Site, changes: &[Change<'_, '_>]) -> bool {
     let Some(written) = word(version, &version.program.graph(version.function).code[site]) else {
         return false;
     };
-    changes.iter().any(|&Change { old, .. }| {
-        let graph = old.program.graph(old.function);
+    changes.iter().flat_map(|change| [change.old, change.new]).any(|taker| {
+        let graph = taker.program.graph(taker.function);
         let exchanges = |at: &Site| {
             matches!(graph.code[*at].mnemonic(), Mnemonic::Xchg | Mnemonic::Cmpxchg)
-                && word(old, &graph.code[*at]) == Some(written)
+                && word(taker, &graph.code[*at]) == Some(written)
         };
         let only_tries = |sites: &BTreeSet<Site>| {
             sites.iter().any(exchanges)
                 && spins(&graph, &sites.iter().copied().filter(|at| !exchanges(at)).collect())
         };
-        words(old)[0].contains(&written) || old.program.loops(old.function).iter().any(only_tries)
+        words(taker)[0].contains(&written) || taker.program.loops(taker.function).iter().any(only_tries)
     })
 }
 

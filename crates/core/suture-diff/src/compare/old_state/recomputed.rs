@@ -5,14 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use iced_x86::Register;
 
+use super::balances::writes_lock;
 use super::code::Function;
 use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search};
 use super::outputs::{Sink, Version};
+use super::program::Program;
 use super::results::Change;
 use super::values::Source;
 use super::writes::{MEMBER_LEN, Object, Write, writes};
 use crate::formulas::{Formula, Formulas, Members, Store, changed_calls};
+use crate::side::EntityId;
 
 /// In so many levels of callees, the old version may have made a store that the new one has inlined.
 const CALLEES_MAX: u32 = 2;
@@ -21,13 +24,13 @@ const CALLEES_MAX: u32 = 2;
 type Member = (Object, i64, i64, BTreeSet<String>);
 
 /// The holder of a value that the new version would have computed in another way, or would have reset.
-pub(super) fn holder(change: &Change<'_, '_>) -> Option<Holder> {
+pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<Holder> {
     let Change { phases, old, new } = *change;
     let versions = [old, new];
     let mut formulas = versions.map(|version| Formulas::new(Function::of(version)));
     let calls = changed_calls(&mut formulas);
     let members = Members::new([0, 1].map(|side| stores(versions[side], &mut formulas[side], &calls[side])));
-    replaced(change, &members).or_else(|| unset(change, &members, &formulas[1])).or_else(|| {
+    replaced(change, all, &members).or_else(|| unset(change, all, &members, &formulas[1])).or_else(|| {
         let [before, after] = [0, 1].map(|side| returned(versions[side], &mut formulas[side]));
         before.iter().find(|was| was.is_lost(&after))?;
         Search::for_default(phases).of_exit(old.function, Exit::Result, Product::Setting, 0)
@@ -58,6 +61,7 @@ fn stores<'a, 'd>(
             .collect();
         let value = match write.in_callee {
             _ if is_stepped && object.0 == Sink::Allocation => return None,
+            Some((function, store)) if is_side_effect(version.program, function, store) => return None,
             Some((function, store)) => callees
                 .entry(write.site)
                 .or_insert_with(|| {
@@ -74,36 +78,49 @@ fn stores<'a, 'd>(
     writes(version, 1, &|site| calls.contains(&site)).into_iter().filter_map(describe).collect()
 }
 
-fn replaced(change: &Change<'_, '_>, members: &Members<Member, Write>) -> Option<Holder> {
+/// Whether a callee stores only on some paths, and something other than an argument.
+fn is_side_effect(program: &Program<'_, '_>, callee: EntityId, site: Site) -> bool {
+    let is_passed = |value: &[Source]| matches!(value.first(), Some(Source::Argument(_)));
+    !program.values(callee).stores.iter().any(|store| store.site == site && is_passed(&store.value))
+        && program.graph(callee).can_skip(site)
+}
+
+fn replaced(
+    change: &Change<'_, '_>,
+    all: &[Change<'_, '_>],
+    members: &Members<Member, Write>,
+) -> Option<Holder> {
     let Change { phases, old, .. } = *change;
-    members.replaced().find_map(|(&((sink, _), offset, ..), store)| {
-        let behind = |mut search: Search<'_, '_>| {
-            search.behind(old.function, store.at, (&store.detail.base, offset), Product::Object, 0)
-        };
-        let may_be_error = || {
-            matches!(sink, Sink::Argument(0) | Sink::Allocation)
-                && old.program.has_result(old.function)
-                && old.may_write_error(store.at)
-        };
-        match behind(Search::for_default(phases)) {
-            Some(Holder::Unknown) if may_be_error() => behind(Search::new(phases)),
-            found => found,
-        }
-    })
+    members.replaced().filter(|(_, store)| !writes_lock(old, store.at, all)).find_map(
+        |(&((sink, _), offset, ..), store)| {
+            let behind = |mut search: Search<'_, '_>| {
+                search.behind(old.function, store.at, (&store.detail.base, offset), Product::Object, 0)
+            };
+            let may_be_error = || {
+                matches!(sink, Sink::Argument(0) | Sink::Allocation)
+                    && old.program.has_result(old.function)
+                    && old.may_write_error(store.at)
+            };
+            match behind(Search::for_default(phases)) {
+                Some(Holder::Unknown) if may_be_error() => behind(Search::new(phases)),
+                found => found,
+            }
+        },
+    )
 }
 
 fn unset(
     change: &Change<'_, '_>,
+    all: &[Change<'_, '_>],
     members: &Members<Member, Write>,
     new: &Formulas<Function<'_, '_>>,
 ) -> Option<Holder> {
     let Change { phases, old, .. } = *change;
     let earlier = LazyCell::new(|| writes(old, CALLEES_MAX, &|_| true));
     let mut search = Search::for_default(phases);
-    let mut added = members
-        .added(new)
-        .into_iter()
-        .filter(|((object, ..), store)| !store.detail.is_indexed && object.0 != Sink::Allocation);
+    let mut added = members.added(new).into_iter().filter(|((object, ..), store)| {
+        !store.detail.is_indexed && object.0 != Sink::Allocation && !writes_lock(change.new, store.at, all)
+    });
     added.find_map(|(member @ &(object, start, end, _), _)| {
         let was_set = |offset| {
             earlier.iter().any(|was| {

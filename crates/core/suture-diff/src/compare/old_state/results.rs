@@ -53,7 +53,7 @@ impl Change<'_, '_> {
             .or_else(|| self.kept(&sinks))
             .or_else(|| self.kept_default(&before, &after))
             .or_else(|| copies::dropped(self, all))
-            .or_else(|| recomputed::holder(self));
+            .or_else(|| recomputed::holder(self, all));
         let name = |id| self.old.program.name(id);
         let (why, variable) = match holder {
             Some(Holder::Variable(id)) => (format!("makes values that are kept in {}", name(id)), Some(id)),
