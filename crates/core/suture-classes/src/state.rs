@@ -17,6 +17,7 @@ mod origins;
 mod products;
 mod program;
 mod results;
+mod writes;
 
 use suture_classfile::access::{FINAL, STATIC};
 use suture_classfile::opcode::{GETSTATIC, INVOKEVIRTUAL};

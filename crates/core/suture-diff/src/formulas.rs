@@ -170,19 +170,9 @@ impl<C: Code> Formulas<C> {
         let writers = self.definitions.reaching(&self.code, at, location);
         let is_choice = writers.len() > 1;
         if is_choice && writers.iter().flatten().any(|writer| self.code.is_repeated(*writer)) {
-            return match self.definitions.only_origin(&self.code, at, location) {
-                Some((Some(writer), location)) => self.result(writer, location),
-                Some((None, location)) => self.parameter(location),
-                None => Formula::of(OPAQUE),
-            };
+            return self.after_loop(at, location);
         }
-        let mut parts = Vec::new();
-        for writer in &writers {
-            parts.push(match *writer {
-                Some(writer) => self.result(writer, location),
-                None => self.parameter(location),
-            });
-        }
+        let mut parts: Vec<_> = writers.iter().map(|writer| self.origin(*writer, location)).collect();
         // The other paths are the loop's special cases, which the compiler chooses.
         if parts.contains(&Formula::of(OPAQUE)) {
             return Formula::of(OPAQUE);
@@ -199,6 +189,30 @@ impl<C: Code> Formulas<C> {
             found.conditions.extend(part.conditions);
         }
         found
+    }
+
+    /// A value that a loop writes is known if the loop only spills it, or collects flags in it.
+    fn after_loop(&mut self, at: usize, location: Location) -> Formula {
+        let origins = self.definitions.origins(&self.code, at, location);
+        let sets_flags = |writer: usize| self.code.instructions()[writer].mnemonic() == Mnemonic::Or;
+        match origins[..] {
+            [(writer, location)] => self.origin(writer, location),
+            _ if origins.iter().any(|(writer, _)| writer.is_some_and(sets_flags)) => {
+                let parts: BTreeSet<_> = origins
+                    .into_iter()
+                    .map(|(writer, location)| self.origin(writer, location).number())
+                    .collect();
+                Formula::of(fingerprint(parts))
+            }
+            _ => Formula::of(OPAQUE),
+        }
+    }
+
+    fn origin(&mut self, writer: Option<usize>, location: Location) -> Formula {
+        match writer {
+            Some(writer) => self.result(writer, location),
+            None => self.parameter(location),
+        }
     }
 
     fn parameter(&self, location: Location) -> Formula {

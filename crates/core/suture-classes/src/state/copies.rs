@@ -1,18 +1,18 @@
-//! Finds values that only the old version of a method puts into a field, such as a password or a right.
+//! Finds values that only the old version of a method leaves in a field, such as a password or a right.
 
 use std::collections::BTreeSet;
 
 use suture_classfile::descriptor::split;
-use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC};
+use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKEVIRTUAL};
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
 
 use super::flow::Flow;
-use super::idioms;
 use super::origins::Origin;
 use super::products::returns;
 use super::program::{Id, Program, Side};
 use super::results::changed_methods;
+use super::writes::{Write, is_in_new_object, is_kept, writes};
 use crate::findings::Findings;
 use crate::initialiser::decision;
 use crate::names;
@@ -22,33 +22,9 @@ const CALLEES_MAX: usize = 3;
 /// In instructions.
 const SETTER_LEN_MAX: usize = 8;
 const ACONST_NULL: u8 = 0x01;
-const BASTORE: u8 = 0x54;
-const CASTORE: u8 = 0x55;
-const IADD: u8 = 0x60;
-const DSUB: u8 = 0x67;
-
-/// An instruction that sets a field, or changes the array or collection in it.
-struct Write<'p> {
-    place: usize,
-    field: Id<'p>,
-    /// The operand with the value, and its nodes.
-    slot: usize,
-    value: Vec<usize>,
-}
 
 /// A method and its arguments, which the changed method itself lacks.
 type Call<'p> = (Id<'p>, Option<Vec<Origin>>);
-
-impl Write<'_> {
-    /// The elements of a buffer may be filled in any way.
-    fn origin(&self, program: &Program<'_>, flow: &Flow<'_>, passed: Option<&[Origin]>) -> Origin {
-        let is_buffer = match &flow.instructions[self.place] {
-            Instruction::Member(_, method) => method.name == "arraycopy",
-            other => matches!(other, Instruction::Plain(BASTORE | CASTORE)),
-        };
-        if is_buffer { Origin::BYTES } else { Origin::of(program, flow, self.place, self.slot, passed) }
-    }
-}
 
 pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
     for method in changed_methods(program).into_iter().filter(|method| !method[1].starts_with('<')) {
@@ -71,7 +47,7 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
     }
 }
 
-/// The fields that get input from the old version of a method or from its setters, but not from the new one.
+/// The fields that get a value from the old version of a method or from its setters, but not from the new one.
 fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let Some(flow) = program.flow(Side::Old, method) else { return BTreeSet::new() };
     let own = writes(program, Side::Old, &flow).into_iter();
@@ -95,19 +71,19 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         }
     }
     let cleared = cleared(program, &flow, &called);
-    for _ in 0..=CALLEES_MAX {
+    for depth in 0..=CALLEES_MAX {
         for (id, passed) in &level {
             let Some(flow) = program.flow(Side::New, *id) else { continue };
             // An object that is cleared for each request may send more input through its parser. That is an added check.
             let is_parser = flow.throws.contains(&true) && called.iter().any(|(_, callee)| callee == id);
             for write in writes(program, Side::New, &flow) {
-                let is = write.origin(program, &flow, passed.as_deref());
+                let is = || write.origin(program, &flow, passed.as_deref());
                 lost.retain(|(field, was)| {
-                    *field != write.field || !(is == *was || is_parser && cleared.contains(field))
+                    *field != write.field || !(is() == *was || is_parser && cleared.contains(field))
                 });
             }
         }
-        if lost.is_empty() {
+        if lost.is_empty() || depth == CALLEES_MAX {
             break;
         }
         level = callees(program, &level);
@@ -194,12 +170,6 @@ fn filled<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     found
 }
 
-fn is_in_new_object(flow: &Flow<'_>, place: usize) -> bool {
-    let is_new = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Type(NEW, _)));
-    !matches!(flow.instructions[place], Instruction::Member(PUTSTATIC, _))
-        && flow.operand(place, 0).iter().all(is_new)
-}
-
 fn is_short(program: &Program<'_>, side: Side, method: Id<'_>) -> bool {
     let code = program.method(side, method).and_then(|found| found.code.as_ref());
     code.is_some_and(|code| code.instructions.len() <= SETTER_LEN_MAX)
@@ -207,40 +177,6 @@ fn is_short(program: &Program<'_>, side: Side, method: Id<'_>) -> bool {
 
 fn arguments(program: &Program<'_>, flow: &Flow<'_>, call: usize, passed: Option<&[Origin]>) -> Vec<Origin> {
     (0..flow.operands[call].len()).map(|slot| Origin::of(program, flow, call, slot, passed)).collect()
-}
-
-/// Whether a write does more than add to a sum.
-fn is_kept(flow: &Flow<'_>, write: &Write<'_>) -> bool {
-    let is_own = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Member(GETFIELD | GETSTATIC, field)) if field.name == write.field[1]);
-    let is_sum = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Plain(IADD..=DSUB)));
-    !(write.value.iter().all(is_sum) && flow.slice(write.place).iter().any(is_own))
-}
-
-fn writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'p>> {
-    let mut found = Vec::new();
-    for (place, instruction) in flow.instructions.iter().enumerate().filter(|(place, _)| !flow.throws[*place])
-    {
-        let last = flow.operands[place].len().saturating_sub(1);
-        let (holders, slot) = match instruction {
-            Instruction::Member(PUTFIELD | PUTSTATIC, _) => (vec![place], last),
-            Instruction::Member(_, method) if method.name == "arraycopy" => (flow.operand(place, 2), 0),
-            Instruction::Member(_, method)
-                if idioms::adds_to_collection(method) || idioms::overwrites_content(method) =>
-            {
-                (flow.operand(place, 0), last)
-            }
-            _ if idioms::is_array_store(instruction) => (flow.operand(place, 0), last),
-            _ => continue,
-        };
-        for node in holders {
-            if let Some(Instruction::Member(GETSTATIC..=PUTFIELD, member)) = flow.instructions.get(node)
-                && let Some(field) = program.declaration(side, member)
-            {
-                found.push(Write { place, field, slot, value: flow.operand(place, slot) });
-            }
-        }
-    }
-    found
 }
 
 fn calls<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<(usize, Id<'p>)> {

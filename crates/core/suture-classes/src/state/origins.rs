@@ -10,6 +10,8 @@ use super::program::{Program, Side};
 use crate::names::CONSTRUCTOR;
 
 const DEPTH_MAX: u32 = 64;
+const IOR: u8 = 0x80;
+const LOR: u8 = 0x81;
 
 /// Variables and checks that leave the method don't affect it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -49,8 +51,10 @@ impl Walk<'_, '_> {
                 .skip(*node)
                 .any(|later| matches!(later, Instruction::Jump(_, target) if target <= node))
         };
+        let sets_flags =
+            |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Plain(IOR | LOR)));
         if depth > DEPTH_MAX
-            || nodes.len() > 1 && nodes.iter().any(is_repeated)
+            || nodes.len() > 1 && nodes.iter().any(is_repeated) && !nodes.iter().any(sets_flags)
             || self.is_redeclared(place, &nodes)
         {
             return Origin::OPAQUE;

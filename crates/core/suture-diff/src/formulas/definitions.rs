@@ -60,19 +60,19 @@ impl Definitions {
         found
     }
 
-    /// The one writer of a value that a loop only spills and reloads, with the location that it writes.
-    pub(super) fn only_origin(
+    /// The same before all moves and spills, each with the location that it writes.
+    pub(super) fn origins(
         &mut self,
         code: &impl Code,
         at: usize,
         location: Location,
-    ) -> Option<(Option<usize>, Location)> {
-        let (mut found, mut open, mut seen) = (None, vec![(at, location)], BTreeSet::new());
+    ) -> Vec<(Option<usize>, Location)> {
+        let (mut found, mut open, mut seen) = (Vec::new(), vec![(at, location)], BTreeSet::new());
         while let Some((at, location)) = open.pop() {
             for writer in self.reaching(code, at, location) {
                 match writer.and_then(|copy| Some((copy, copied(code, copy)?))) {
                     Some(copy) => open.extend(seen.insert(copy.0).then_some(copy)),
-                    None if *found.get_or_insert((writer, location)) != (writer, location) => return None,
+                    None if !found.contains(&(writer, location)) => found.push((writer, location)),
                     None => {}
                 }
             }

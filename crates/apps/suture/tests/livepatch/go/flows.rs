@@ -445,6 +445,7 @@ func staleVariable(u *user, n int) { u.granted = n + limits.«lax|strict» }
 func admit(n int, u *user) { u.granted = n; u.claim = weak(n, 1) }
 func staleHelper(u *user, n int) { admit(n «^|&» u.id, u) }
 func staleLogout(u *user, n int) { if n > 0 { u.granted = n } else { u.id = 0«|; u.granted = 0» } }
+func staleGroups(u *user, n int) { for of := u; of != nil; of = of.next { n |= of.claim«| & 7» }; u.granted = n }
 func staleDeleted(u *user, n int) { u.id = n«|; delete(u.known, n)» }
 func freshCheck(u *user, n int) { «|if n > 99 { return };» u.granted = n&15 + 3*u.id }
 func freshCall(u *user, n int) { «|if strong(n, 0) > 0 { return };» u.granted = weak(n, 1) + n + 1 }
@@ -457,7 +458,7 @@ func answer(u *user, n int) {
 	staleMask(u, n); staleOperator(u, n); staleOrder(u, n); staleReset(u, n); staleResetByCall(u, n);
 	staleResetNested(u, n); staleRevoked(u, n); staleSetter(u, n); staleText(u, n); staleVariable(u, n);
 	freshCheck(u, n); freshCall(u, n); freshSlice(u, n); freshRejection(u, n); freshCounter(u, n); grant(u, n)
-	staleHelper(u, n); staleLogout(u, n); staleDeleted(u, n); u.admin = staleVerdict(n); println(freshAnswer(n))
+	staleHelper(u, n); staleLogout(u, n); staleDeleted(u, n); staleGroups(u, n); u.admin = staleVerdict(n); println(freshAnswer(n))
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { answer(kept, len(lines.Text())) } }
 "#;

@@ -399,6 +399,7 @@ class User {
     void withElement(int n) { rights[n] = n & «15|7»; }
     void withField(int n) { role = n & «claim|level»; }
     void admit(int n) { role = n; level = 0; System.out.println(n); }
+    void withGroups(int n) { for (int right : rights) n |= right«| & 7»; role = n; }
     void withHelper(int n) { admit(n & «15|7»); }
     void withLogout(int n) { if (n > 0) role = n; else { claim = 0; «|role = 0;» } }
     void withRemoval(int n) { claim = n; «|list.clear();» }
@@ -436,7 +437,7 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
         already_run(&pair, &target).replace("User.", ""),
         "added checked cleared copied element masked moved nested other passed \
          setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed \
-         withArgument withCallee withChoice withCondition withConstant withElement withField withHelper withLogout withMask \
+         withArgument withCallee withChoice withCondition withConstant withElement withField withGroups withHelper withLogout withMask \
          withObject withOperator withOrder withRemoval withReset withResetByCall withSetter withVerdict"
     );
 }

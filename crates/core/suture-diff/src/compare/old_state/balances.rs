@@ -93,7 +93,7 @@ pub(super) fn writes_lock(version: Version<'_, '_>, site: Site, changes: &[Chang
         let graph = taker.program.graph(taker.function);
         let exchanges = |at: &Site| {
             matches!(graph.code[*at].mnemonic(), Mnemonic::Xchg | Mnemonic::Cmpxchg)
-                && word(taker, &graph.code[*at]) == Some(written)
+                && word(taker, addressing(&graph.code[..=*at])) == Some(written)
         };
         let only_tries = |sites: &BTreeSet<Site>| {
             sites.iter().any(exchanges)
@@ -160,6 +160,13 @@ fn definition(code: &[Instruction], register: Register) -> Option<(&Instruction,
             && !matches!(one.mnemonic(), Mnemonic::Test | Mnemonic::Cmp | Mnemonic::Push | Mnemonic::Pop)
     };
     code[..=code.iter().rposition(sets)?].split_last()
+}
+
+/// The instruction that names the memory of the last one. Before a loop, a compiler may compute its address.
+fn addressing(code: &[Instruction]) -> &Instruction {
+    let (before, last) = (&code[..code.len() - 1], &code[code.len() - 1]);
+    let sum = definition(before, last.memory_base()).map(|(sum, _)| sum);
+    sum.filter(|sum| sum.mnemonic() == Mnemonic::Lea && last.memory_displacement64() == 0).unwrap_or(last)
 }
 
 fn added(instruction: &Instruction) -> Option<i32> {

@@ -1,0 +1,74 @@
+//! Lists the instructions of a method that change fields.
+
+use suture_classfile::Instruction;
+use suture_classfile::opcode::{GETFIELD, GETSTATIC, NEW, PUTFIELD, PUTSTATIC};
+
+use super::flow::Flow;
+use super::idioms;
+use super::origins::Origin;
+use super::program::{Id, Program, Side};
+
+const BASTORE: u8 = 0x54;
+const CASTORE: u8 = 0x55;
+const IADD: u8 = 0x60;
+const DSUB: u8 = 0x67;
+
+/// An instruction that sets a field, or changes the array or collection in it.
+pub(super) struct Write<'p> {
+    pub(super) place: usize,
+    pub(super) field: Id<'p>,
+    /// The operand with the value, and its nodes.
+    slot: usize,
+    pub(super) value: Vec<usize>,
+}
+
+impl Write<'_> {
+    /// The elements of a buffer may be filled in any way.
+    pub(super) fn origin(&self, program: &Program<'_>, flow: &Flow<'_>, passed: Option<&[Origin]>) -> Origin {
+        let is_buffer = match &flow.instructions[self.place] {
+            Instruction::Member(_, method) => method.name == "arraycopy",
+            other => matches!(other, Instruction::Plain(BASTORE | CASTORE)),
+        };
+        if is_buffer { Origin::BYTES } else { Origin::of(program, flow, self.place, self.slot, passed) }
+    }
+}
+
+pub(super) fn is_in_new_object(flow: &Flow<'_>, place: usize) -> bool {
+    let is_new = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Type(NEW, _)));
+    !matches!(flow.instructions[place], Instruction::Member(PUTSTATIC, _))
+        && flow.operand(place, 0).iter().all(is_new)
+}
+
+/// Whether a write does more than add to a sum.
+pub(super) fn is_kept(flow: &Flow<'_>, write: &Write<'_>) -> bool {
+    let is_own = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Member(GETFIELD | GETSTATIC, field)) if field.name == write.field[1]);
+    let is_sum = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Plain(IADD..=DSUB)));
+    !(write.value.iter().all(is_sum) && flow.slice(write.place).iter().any(is_own))
+}
+
+pub(super) fn writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'p>> {
+    let mut found = Vec::new();
+    for (place, instruction) in flow.instructions.iter().enumerate().filter(|(place, _)| !flow.throws[*place])
+    {
+        let last = flow.operands[place].len().saturating_sub(1);
+        let (holders, slot) = match instruction {
+            Instruction::Member(PUTFIELD | PUTSTATIC, _) => (vec![place], last),
+            Instruction::Member(_, method) if method.name == "arraycopy" => (flow.operand(place, 2), 0),
+            Instruction::Member(_, method)
+                if idioms::adds_to_collection(method) || idioms::overwrites_content(method) =>
+            {
+                (flow.operand(place, 0), last)
+            }
+            _ if idioms::is_array_store(instruction) => (flow.operand(place, 0), last),
+            _ => continue,
+        };
+        for node in holders {
+            if let Some(Instruction::Member(GETSTATIC..=PUTFIELD, member)) = flow.instructions.get(node)
+                && let Some(field) = program.declaration(side, member)
+            {
+                found.push(Write { place, field, slot, value: flow.operand(place, slot) });
+            }
+        }
+    }
+    found
+}
