@@ -121,6 +121,7 @@ impl<C: Code> Formulas<C> {
     }
 
     /// The formulas of the function that is called `at` an instruction, in the terms of this one.
+    #[must_use]
     pub fn of_callee(&mut self, at: usize, callee: C) -> Self {
         let registers = self.code.possible_arguments(at).into_iter();
         let passed = registers.map(|register| (Location::of(register), self.held(at, register))).collect();

@@ -55,8 +55,8 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let mut lost: BTreeSet<_> = own.map(|write| (write.field, write.origin(program, &flow, None))).collect();
     let mut level = BTreeSet::from_iter(program.resolve(Side::New, method).map(|id| (id, None)));
     let still_called = callees(program, &level);
-    let called = calls(program, Side::Old, &flow);
-    for (place, callee) in called.iter().copied().filter(|(place, _)| !is_in_new_object(&flow, *place)) {
+    let old_calls = calls(program, Side::Old, &flow);
+    for (place, callee) in old_calls.iter().copied().filter(|(place, _)| !is_in_new_object(&flow, *place)) {
         let is_short = is_short(program, Side::Old, callee);
         let passed = arguments(program, &flow, place, None);
         if (is_short || !still_called.contains(&(callee, Some(passed.clone()))))
@@ -70,12 +70,12 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
             lost.extend(set.map(|write| (write.field, write.origin(program, &setter, Some(&passed)))));
         }
     }
-    let cleared = cleared(program, &flow, &called);
+    let cleared = cleared(program, &flow, &old_calls);
     for depth in 0..=CALLEES_MAX {
         for (id, passed) in &level {
             let Some(flow) = program.flow(Side::New, *id) else { continue };
             // An object that is cleared for each request may send more input through its parser. That is an added check.
-            let is_parser = flow.throws.contains(&true) && called.iter().any(|(_, callee)| callee == id);
+            let is_parser = flow.throws.contains(&true) && old_calls.iter().any(|(_, callee)| callee == id);
             for write in writes(program, Side::New, &flow) {
                 let is = || write.origin(program, &flow, passed.as_deref());
                 lost.retain(|(field, was)| {
@@ -92,8 +92,9 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
 }
 
 /// The fields that the first callee of an old method sets to null.
-fn cleared<'p>(program: &Program<'p>, flow: &Flow<'_>, called: &[(usize, Id<'p>)]) -> Vec<Id<'p>> {
-    let first = called.first().filter(|(place, _)| flow.branches.iter().all(|(_, all)| !all.contains(place)));
+fn cleared<'p>(program: &Program<'p>, flow: &Flow<'_>, old_calls: &[(usize, Id<'p>)]) -> Vec<Id<'p>> {
+    let first =
+        old_calls.first().filter(|(place, _)| flow.branches.iter().all(|(_, all)| !all.contains(place)));
     let Some(callee) = first.and_then(|(_, id)| program.flow(Side::Old, *id)) else { return Vec::new() };
     let is_null = |node: &usize| callee.instructions.get(*node) == Some(&Instruction::Plain(ACONST_NULL));
     writes(program, Side::Old, &callee)
@@ -108,8 +109,8 @@ fn unset<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let [Some(old), Some(new)] = [Side::Old, Side::New].map(|side| program.flow(side, method)) else {
         return BTreeSet::new();
     };
-    let (mut known, called) = (BTreeSet::new(), calls(program, Side::Old, &old));
-    for callee in called.iter().filter_map(|(_, id)| program.flow(Side::Old, *id)) {
+    let (mut known, old_calls) = (BTreeSet::new(), calls(program, Side::Old, &old));
+    for callee in old_calls.iter().filter_map(|(_, id)| program.flow(Side::Old, *id)) {
         known.extend(writes(program, Side::Old, &callee).iter().map(|write| write.field));
     }
     let before = writes(program, Side::Old, &old);
@@ -120,7 +121,7 @@ fn unset<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         .collect();
     for (place, id) in calls(program, Side::New, &new) {
         let Some(callee) =
-            called.iter().all(|(_, was)| *was != id).then(|| program.flow(Side::New, id)).flatten()
+            old_calls.iter().all(|(_, was)| *was != id).then(|| program.flow(Side::New, id)).flatten()
         else {
             continue;
         };
@@ -163,8 +164,9 @@ fn filled<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         return found;
     }
     for flow in program.users(method).into_iter().filter_map(|(caller, _)| program.flow(Side::Old, caller)) {
-        let called = calls(program, Side::Old, &flow);
-        let keeps_it = |write: &Write<'_>| write.value.iter().any(|node| called.contains(&(*node, method)));
+        let old_calls = calls(program, Side::Old, &flow);
+        let keeps_it =
+            |write: &Write<'_>| write.value.iter().any(|node| old_calls.contains(&(*node, method)));
         found.extend(writes(program, Side::Old, &flow).into_iter().filter(keeps_it).map(|write| write.field));
     }
     found

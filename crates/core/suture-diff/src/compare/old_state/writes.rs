@@ -63,7 +63,7 @@ impl Write {
 
     /// Whether it also fills no buffer.
     pub(super) fn sets_member(&self) -> bool {
-        self.is_lasting() && !(self.is_indexed && !matches!(self.len, Some(2..=8)))
+        self.is_lasting() && (!self.is_indexed || matches!(self.len, Some(2..=8)))
     }
 
     pub(super) fn place(&self, version: Version<'_, '_>) -> Option<(Object, Range<i64>)> {
@@ -99,10 +99,8 @@ fn pointers(base: &[Source]) -> usize {
     base.iter().filter(|source| !matches!(source, Source::Number(_) | Source::Slot(_))).count()
 }
 
-/// The writes of a function, with those of so many `levels` of callees below the calls that `follows` accepts.
-pub(super) fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool) -> Vec<Write> {
-    let Version { program, function, .. } = version;
-    let (graph, values, loops) = (program.graph(function), program.values(function), program.loops(function));
+fn stores(version: Version<'_, '_>) -> Vec<Write> {
+    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
     let mut found = Vec::new();
     let is_read = |store: &Store| {
         graph.code.iter().any(|one| {
@@ -143,6 +141,14 @@ pub(super) fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Sit
             value: store.value.clone(),
         });
     }
+    found
+}
+
+/// The writes of a function, with those of so many `levels` of callees below the calls that `follows` accepts.
+pub(super) fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool) -> Vec<Write> {
+    let Version { program, function, .. } = version;
+    let (values, loops) = (program.values(function), program.loops(function));
+    let mut found = stores(version);
     let mut followed = BTreeSet::new();
     for (&site, call) in &values.calls {
         let name = program.callee(function, site);
