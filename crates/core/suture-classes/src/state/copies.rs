@@ -10,7 +10,7 @@ use suture_delta::jvm::Fact;
 use super::flow::Flow;
 use super::origins::Origin;
 use super::products::returns;
-use super::program::{Id, Program, Side};
+use super::program::{Id, Program, Side, id};
 use super::results::changed_methods;
 use super::writes::{Write, is_in_new_object, is_kept, writes};
 use crate::findings::Findings;
@@ -54,6 +54,11 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let own = own.filter(|write| is_kept(&flow, write) && !is_in_new_object(&flow, write.place));
     let mut lost: BTreeSet<_> = own.map(|write| (write.field, write.origin(program, &flow, None))).collect();
     let mut level = BTreeSet::from_iter(program.resolve(Side::New, method).map(|id| (id, None)));
+    // The fix may have added a parameter to an override.
+    if let Some(class) = program.versions.new.get(method[0]).filter(|_| !program.is_kept(method)) {
+        let overloads = class.methods.iter().filter(|own| own.name == method[1]).map(|own| id(class, own));
+        level.extend(overloads.filter(|own| !program.is_kept(*own)).map(|own| (own, None)));
+    }
     let still_called = callees(program, &level);
     let old_calls = calls(program, Side::Old, &flow);
     for (place, callee) in old_calls.iter().copied().filter(|(place, _)| !is_in_new_object(&flow, *place)) {
