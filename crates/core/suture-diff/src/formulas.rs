@@ -144,13 +144,7 @@ impl<C: Code> Formulas<C> {
 
     /// Whether an instruction runs in each call, or in each that runs one of the `others`. The outcome of a new check does neither.
     pub fn is_usual(&self, at: usize, others: &[usize]) -> bool {
-        let (code, exits) = (&self.code, self.code.exits());
-        let before = definitions::reached(code.successors(), code.entry(), Some(at));
-        others.iter().copied().chain([code.entry()]).any(|other| {
-            let after = definitions::reached(code.successors(), other, Some(at));
-            !before[other] && definitions::reached(code.successors(), at, None)[other]
-                || after[at] && exits.iter().all(|exit| *exit == at || !after[*exit])
-        })
+        self.definitions.accompanies(&self.code, at, &[others, &[self.code.entry()]].concat())
     }
 
     /// The value that a register has before an instruction.

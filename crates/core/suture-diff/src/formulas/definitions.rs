@@ -1,11 +1,15 @@
 //! Finds the instructions that may have written a register, the flags or a slot of the frame.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use iced_x86::{ConditionCode, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Code;
 use crate::dataflow::{reads, writes};
+
+/// A branch that is further from the use of a value, in instructions, is no part of its expression.
+const NEAR_MAX: usize = 256;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Location {
@@ -24,6 +28,8 @@ pub(super) struct Definitions {
     previous: Vec<Vec<usize>>,
     /// The locations that each instruction writes, once a search has passed it.
     written: Vec<Option<Vec<Location>>>,
+    /// The answers of earlier searches, at which later ones end.
+    known: FxHashMap<(usize, Location), Vec<Option<usize>>>,
     info: InstructionInfoFactory,
 }
 
@@ -35,19 +41,28 @@ impl Definitions {
                 previous[*to].push(from);
             }
         }
-        Self { written: vec![None; previous.len()], previous, info: InstructionInfoFactory::new() }
+        Self {
+            written: vec![None; previous.len()],
+            previous,
+            known: FxHashMap::default(),
+            info: InstructionInfoFactory::new(),
+        }
     }
 
     /// The writers of the value that an instruction finds in a location. `None` stands for the caller.
     pub(super) fn reaching(&mut self, code: &impl Code, at: usize, location: Location) -> Vec<Option<usize>> {
-        let (mut found, mut open, mut seen) = (Vec::new(), vec![at], vec![false; self.previous.len()]);
+        let (mut found, mut open, mut seen) = (Vec::new(), vec![at], FxHashSet::default());
         while let Some(at) = open.pop() {
+            if let Some(known) = self.known.get(&(at, location)) {
+                found.extend(known);
+                continue;
+            }
             if at == code.entry() {
                 found.push(None);
             }
             for index in 0..self.previous[at].len() {
                 let before = self.previous[at][index];
-                if std::mem::replace(&mut seen[before], true) {
+                if !seen.insert(before) {
                     continue;
                 }
                 if self.writes(code, before, location) {
@@ -57,6 +72,9 @@ impl Definitions {
                 }
             }
         }
+        found.sort_unstable();
+        found.dedup();
+        self.known.insert((at, location), found.clone());
         found
     }
 
@@ -105,7 +123,6 @@ impl Definitions {
         user: usize,
         writers: &[Option<usize>],
     ) -> Vec<(usize, ConditionCode)> {
-        let leads_there = reached(&self.previous, user, None);
         let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
         let mut open: Vec<_> = writers.iter().flatten().copied().collect();
         while let Some(at) = open.pop() {
@@ -115,7 +132,7 @@ impl Definitions {
                     open.extend(
                         (branch.mnemonic() != Mnemonic::Call && seen.insert(before)).then_some(before),
                     );
-                } else if code.successors()[before].iter().all(|next| leads_there[*next]) {
+                } else if code.successors()[before].iter().all(|next| is_near(code, *next, user)) {
                     if before + 1 == at {
                         branch.negate_condition_code();
                     }
@@ -124,6 +141,15 @@ impl Definitions {
             }
         }
         found
+    }
+
+    /// Whether each call that runs one of `others` also runs the instruction `at`.
+    pub(super) fn accompanies(&self, code: &impl Code, at: usize, others: &[usize]) -> bool {
+        let sides = [(code.successors(), vec![code.entry()]), (&self.previous[..], code.exits())];
+        sides.into_iter().any(|(edges, ends)| {
+            let (through, around) = (reached(edges, vec![at], None), reached(edges, ends, Some(at)));
+            others.iter().any(|other| *other == at || through[*other] && !around[*other])
+        })
     }
 
     /// Whether an extension drops bits that its register may have, as a mask does.
@@ -164,6 +190,17 @@ impl Definitions {
     }
 }
 
+fn is_near(code: &impl Code, from: usize, to: usize) -> bool {
+    let (mut open, mut seen) = (VecDeque::from([from]), FxHashSet::default());
+    while let Some(at) = open.pop_front().filter(|_| seen.len() < NEAR_MAX) {
+        if at == to {
+            return true;
+        }
+        open.extend(code.successors()[at].iter().filter(|next| seen.insert(**next)));
+    }
+    false
+}
+
 /// The register or the slot that an instruction moves.
 fn copied(code: &impl Code, at: usize) -> Option<Location> {
     let instruction = &code.instructions()[at];
@@ -176,9 +213,9 @@ fn copied(code: &impl Code, at: usize) -> Option<Location> {
     }
 }
 
-/// For each instruction, whether `edges` lead there from `start` without passing `end`.
-pub(super) fn reached(edges: &[Vec<usize>], start: usize, end: Option<usize>) -> Vec<bool> {
-    let (mut found, mut open) = (vec![false; edges.len()], vec![start]);
+/// For each instruction, whether `edges` lead there from `open` without passing `end`.
+fn reached(edges: &[Vec<usize>], mut open: Vec<usize>, end: Option<usize>) -> Vec<bool> {
+    let mut found = vec![false; edges.len()];
     while let Some(at) = open.pop() {
         if !std::mem::replace(&mut found[at], true) && Some(at) != end {
             open.extend(&edges[at]);
