@@ -21,6 +21,8 @@ pub(crate) struct Body<'d> {
     pub(crate) steps: Vec<Operation>,
     /// The symbol that each step refers to.
     pub(crate) targets: Vec<Option<(Id, &'d str)>>,
+    /// The offset in that symbol.
+    pub(super) offsets: Vec<i64>,
     pub(crate) next: Vec<Vec<usize>>,
     pub(crate) previous: Vec<Vec<usize>>,
     /// The distance from its stack pointer to that of its caller.
@@ -56,6 +58,14 @@ impl<'d> Body<'d> {
         };
         let (mut steps, mut targets, frame_size) =
             (arch::operations(code, duff), Vec::new(), arch::frame_size(code));
+        // An addend is lower by the distance from its field to the end of the instruction.
+        let offsets = steps
+            .iter()
+            .map(|step| {
+                link(step.bytes.clone())
+                    .map_or(0, |link| link.2.wrapping_add((step.bytes.end - link.0) as i64))
+            })
+            .collect();
         for step in &mut steps {
             let target = link(step.bytes.clone()).map(|link| program.behind_value(link.1));
             let target = target.filter(|id| program.symbol(*id).name != "runtime.duffcopy");
@@ -70,7 +80,7 @@ impl<'d> Body<'d> {
             targets.push(target.map(|id| (id, program.symbol(id).name)));
         }
         let (next, previous) = (vec![Vec::new(); steps.len()], vec![Vec::new(); steps.len()]);
-        let mut body = Self { steps, targets, next, previous, frame_size, loans: Vec::new() };
+        let mut body = Self { steps, targets, offsets, next, previous, frame_size, loans: Vec::new() };
         body.connect();
         body.ignore_stack_growth();
         body.add_small_fields();

@@ -13,7 +13,6 @@ use crate::names;
 
 pub(crate) struct Function<'a, 'd> {
     analysis: &'a Analysis<'a, 'd>,
-    id: Id,
     body: Rc<Body<'d>>,
     instructions: Vec<Instruction>,
     loops: Vec<BTreeSet<usize>>,
@@ -23,7 +22,7 @@ impl<'d> Analysis<'_, 'd> {
     pub(crate) fn code(&self, id: Id) -> Function<'_, 'd> {
         let body = self.body(id);
         let instructions = body.steps.iter().map(|step| step.instruction).collect();
-        Function { analysis: self, id, instructions, loops: body.loops(), body }
+        Function { analysis: self, instructions, loops: body.loops(), body }
     }
 
     pub(crate) fn formulas(&self, id: Id) -> Formulas<Function<'_, 'd>> {
@@ -64,18 +63,12 @@ impl Code for Function<'_, '_> {
         }
         let program = self.analysis.program;
         let symbol = program.symbol(self.body.target(at).filter(|_| !self.body.allocates(at))?);
-        let mut references =
-            program.symbol(self.id).references.iter().filter(|reference| reference.field().is_some());
-        let reference =
-            references.find(|reference| self.body.steps[at].bytes.contains(&(reference.offset as usize)))?;
-        // The addend is lower by the length of an immediate operand that follows its field.
-        let offset = reference.addend + self.body.steps[at].bytes.end as i64 - i64::from(reference.offset);
         let start = if symbol.is_named || symbol.kind == Kind::Function {
             fingerprint(names::stem(symbol.name))
         } else {
             fingerprint(symbol.references.is_empty().then(|| program.bytes(symbol)))
         };
-        Some(start.wrapping_add(offset as u32))
+        Some(start.wrapping_add(self.body.offsets[at] as u32))
     }
 
     /// An indirect call reads its target first, which is no argument.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use suture_delta::Delta;
-use suture_delta::model::{Relocation, Resolution, Symbol, Target};
+use suture_delta::model::{Relocation, RelocationKind, Resolution, Symbol, Target};
 use suture_diff::Earlier;
 
 use crate::arch;
@@ -58,9 +58,11 @@ impl<'d> Piece<'d> {
         self.relocations.iter().map(|own| ((own.offset - self.symbol.offset) as usize, own.target))
     }
 
-    /// The same, with the addend of each.
+    /// The same, with the addend of each. Go's linker counts a distance from the end of its field.
     pub(super) fn links(&self) -> impl Iterator<Item = (usize, Target, i64)> {
-        self.fields().zip(&self.relocations).map(|((at, target), relocation)| (at, target, relocation.addend))
+        let addend =
+            |own: &Relocation| own.addend.wrapping_add(if own.kind == RelocationKind::Pc32 { 4 } else { 0 });
+        self.fields().zip(&self.relocations).map(move |((at, target), own)| (at, target, addend(own)))
     }
 
     pub(super) fn name_of(&self, target: Target) -> &'d str {

@@ -109,7 +109,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
         }
     }
     found.extend(copies::keepers(edits, edit, outputs.iter().map(|(output, _)| *output)));
-    found.extend(recomputed::keepers(edits, edit));
+    found.extend(recomputed::keepers(edits, edit, counted));
     let mut keepers: Vec<_> = found.into_iter().map(|keeper| (old, keeper)).collect();
     if !runs.roots.is_empty() || old.is_guarded(before) {
         let is_added = |output: &&Output<'_>| {

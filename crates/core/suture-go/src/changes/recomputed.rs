@@ -27,7 +27,8 @@ struct Target<'d> {
 }
 
 /// The keepers of values that the new version would have computed in another way, or would have reset.
-pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<Keeper> {
+/// The process shows the closures in `counted`.
+pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) -> Vec<Keeper> {
     let (old, function) = (&edits.sides[0], edit.ids[0]);
     let mut formulas = [0, 1].map(|side| edits.sides[side].formulas(edit.ids[side]));
     let calls = changed_calls(&mut formulas);
@@ -36,14 +37,29 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<Keeper> {
     );
     let (body, mut outputs) = (old.body(function), results(edits, edit, &mut formulas));
     let (mut found, mut pointers) = unset(edits, edit, &fields, &formulas[1]);
+    let object = |at: usize| body.steps[at].pointer.map(|(base, _)| body.origins(at, base));
+    let holds_counted = |output: &Output<'_>| output.functions.iter().any(|id| counted.contains(id));
+    let takes_counted =
+        |at: usize| {
+            body.steps[at].reads.iter().flat_map(|place| body.origins(at, *place)).any(|(origin, _)| {
+                origin.and_then(|at| body.target(at)).is_some_and(|id| counted.contains(&id))
+            })
+        };
+    // A closure is a new object that begins with the address of its code.
+    let closures: Vec<_> = edit.outputs[0]
+        .iter()
+        .filter(|output| output.sink == Sink::Field(0) && takes_counted(output.at))
+        .filter_map(|output| object(output.at))
+        .collect();
     let live = LazyCell::new(|| old.outside_tests(function));
     for (_, &Store { at, ref detail, .. }) in fields.replaced().filter(|(_, store)| live.contains(&store.at))
     {
         match detail.base {
             None => found.extend(body.target(at).map(Keeper::Variable)),
+            Some(_) if object(at).is_some_and(|object| closures.contains(&object)) => {}
             Some(base) if body.steps[at].action == Action::Store => {
                 outputs.extend(
-                    edit.outputs[0].iter().filter(|output| output.at == at && output.functions.is_empty()),
+                    edit.outputs[0].iter().filter(|output| output.at == at && !holds_counted(output)),
                 );
                 found.extend(copies::serving_owner(old, function, (at, base)));
             }

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::refused::listed;
 use super::{DEBIAN, INSTALLED, build_side, changed, done};
 use crate::support::{LONG, Pair, Ran, Target, finish};
 use crate::surroundings::until;
@@ -248,5 +249,23 @@ fn results_of_a_replaced_patch_leave_the_process_unprotected() {
     let all = applied.json["results"][0]["old_code"].as_array().unwrap().iter();
     let lasting: Vec<_> =
         all.filter(|own| own["already_run"].is_string()).map(|own| &own["function"]).collect();
-    assert_eq!(lasting, ["main.deepen", "main.depth", "main.limit", "main.mode", "main.set"]);
+    // `reply` also sets `kept`, which the old build has left at zero.
+    assert_eq!(lasting, ["main.reply", "main.deepen", "main.depth", "main.limit", "main.mode", "main.set"]);
+}
+
+/// The second fix moves the code of both functions. It also takes back the first fix of `undone`.
+const MOVED: &str = r#"package main
+import ("bufio"; "os")
+var limits = struct{ lax, strict int }{9, 3}
+var kept = &struct{ granted int }{}
+func checked(n int) { «|if n == 5 { return };|if n == 5 { return }; if n > 70000 { return };» kept.granted = n + limits.lax }
+func undone(n int) { «||if n > 70000 { return };» kept.granted = n + limits.«lax|strict|lax» }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { checked(len(lines.Text())); undone(1) } }
+"#;
+
+#[test]
+fn stored_values_are_compared_with_those_of_a_base_patch() {
+    let (pair, _) = changed(INSTALLED, MOVED, "");
+    let second = build_side(pair.directory(), INSTALLED, (MOVED, 2), "--base own.delta -o 2.delta");
+    assert_eq!(listed(&second, "already_run", &["function"]), ["main.undone"], "{second:?}");
 }

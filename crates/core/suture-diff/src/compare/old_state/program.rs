@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl};
-use suture_elf::debug::DebugInfo;
+use suture_elf::debug::{DebugInfo, Shape};
 use suture_elf::{BuildKind, Slot};
 
 use super::graph::{Graph, Site};
@@ -13,6 +13,7 @@ use super::index::{Index, Target};
 use super::values::{Place, Source, Store, THREAD, Values};
 use super::{library, tracer};
 use crate::side::{EntityId, EntityKind, Side};
+use crate::types::bare;
 use crate::{fields, names};
 
 /// Answers that are computed once.
@@ -205,6 +206,16 @@ impl<'a, 'd> Program<'a, 'd> {
         let signature =
             self.debug.and_then(|debug| debug.signature_at(self.side.entity(function).address).ok()?);
         signature.is_none_or(|signature| signature.result.is_some())
+    }
+
+    /// Whether the first argument of a function points to the room for its result (psABI x86-64, 3.2.3).
+    pub(super) fn returns_in_memory(&self, function: EntityId) -> bool {
+        let result = self.debug.and_then(|debug| {
+            let signature = debug.signature_at(self.side.entity(function).address).ok()??;
+            debug.shape(bare(debug, signature.result).ok()??).ok()
+        });
+        matches!(result.as_deref(), Some(Shape::Aggregate(_)))
+            && self.values(function).returned.contains(&Source::Argument(0))
     }
 
     pub(super) fn has_parameters(&self, function: EntityId) -> bool {

@@ -4,11 +4,13 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use iced_x86::Register;
+use suture_elf::BuildKind;
 
 use super::balances::writes_lock;
 use super::code::Function;
 use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search};
+use super::library;
 use super::outputs::{Sink, Version};
 use super::program::Program;
 use super::results::Change;
@@ -75,7 +77,14 @@ fn stores<'a, 'd>(
             Store { at: write.site, value, is_work: !write.sets_member(), detail: write },
         ))
     };
-    writes(version, 1, &|site| calls.contains(&site)).into_iter().filter_map(describe).collect()
+    let Version { program, function, .. } = version;
+    let follows = |site| {
+        calls.contains(&site)
+            && program
+                .local_callee(function, site)
+                .is_some_and(|id| !library::only_manages_memory(&program.name(id)))
+    };
+    writes(version, 1, &follows).into_iter().filter_map(describe).collect()
 }
 
 /// Whether a callee stores only on some paths, and something other than an argument.
@@ -103,7 +112,7 @@ fn replaced(
             };
             match behind(Search::for_default(phases)) {
                 Some(Holder::Unknown) if may_be_error() => behind(Search::new(phases)),
-                found => found,
+                found => unless_returned(change, (sink, offset), found),
             }
         },
     )
@@ -133,12 +142,36 @@ fn unset(
             (start..end).step_by(MEMBER_LEN).find(|offset| members.was_set(member) || !was_set(*offset))?;
         match object.0 {
             Sink::Argument(number) => {
-                search.of_exit(old.function, Exit::Argument(number, offset), Product::Object, 0)
+                let found = search.of_exit(old.function, Exit::Argument(number, offset), Product::Object, 0);
+                unless_returned(change, (object.0, offset), found)
             }
             Sink::Variable((id, _)) => Some(Holder::Variable(id)),
             Sink::Allocation | Sink::Result => None,
         }
     })
+}
+
+/// A result in memory is no live object. In a library, whose callers are unknown, it counts as a result in a register does.
+fn unless_returned(
+    change: &Change<'_, '_>,
+    (sink, offset): (Sink, i64),
+    found: Option<Holder>,
+) -> Option<Holder> {
+    let Version { program, function, .. } = change.old;
+    match (found, sink) {
+        (Some(Holder::Unknown), Sink::Argument(0))
+            if program.side.build.kind() == BuildKind::SharedLibrary
+                && program.returns_in_memory(function) =>
+        {
+            Search::for_default(change.phases).of_exit(
+                function,
+                Exit::Argument(0, offset),
+                Product::Setting,
+                0,
+            )
+        }
+        _ => found,
+    }
 }
 
 fn returned(version: Version<'_, '_>, formulas: &mut Formulas<Function<'_, '_>>) -> Vec<Formula> {
