@@ -96,6 +96,13 @@ pub(super) fn wipes(name: &str) -> bool {
     is_listed("bzero explicit_bzero OPENSSL_cleanse sodium_memzero", name)
 }
 
+/// Whether it is a method of a C++ string that returns that string.
+pub(super) fn returns_its_string(name: &str) -> bool {
+    name.starts_with("_ZNSt")
+        && name.contains("basic_string")
+        && has_any(&["10_M_replaceE", "7replaceEm", "6insertEm", "appendE"], name)
+}
+
 /// Whether it sets the C++ string that is its first argument.
 pub(super) fn assigns_string(name: &str) -> bool {
     name.starts_with("_ZNSt")

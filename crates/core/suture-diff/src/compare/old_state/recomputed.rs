@@ -4,7 +4,6 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use iced_x86::Register;
-use suture_elf::BuildKind;
 
 use super::balances::writes_lock;
 use super::code::Function;
@@ -151,7 +150,7 @@ fn unset(
     })
 }
 
-/// A result in memory is no live object. In a library, whose callers are unknown, it counts as a result in a register does.
+/// A result in memory is no live object. If it leaves a library, it counts as a result in a register does.
 fn unless_returned(
     change: &Change<'_, '_>,
     (sink, offset): (Sink, i64),
@@ -160,8 +159,7 @@ fn unless_returned(
     let Version { program, function, .. } = change.old;
     match (found, sink) {
         (Some(Holder::Unknown), Sink::Argument(0))
-            if program.side.build.kind() == BuildKind::SharedLibrary
-                && program.returns_in_memory(function) =>
+            if program.is_exported(function) && program.returns_in_memory(function) =>
         {
             Search::for_default(change.phases).of_exit(
                 function,

@@ -102,6 +102,14 @@ fn pointers(base: &[Source]) -> usize {
 fn stores(version: Version<'_, '_>) -> Vec<Write> {
     let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
     let mut found = Vec::new();
+    let receiver = |source: &Source| match source {
+        Source::Result(site)
+            if library::returns_its_string(version.program.callee(version.function, *site)) =>
+        {
+            values.calls[site].arguments[0].clone()
+        }
+        _ => vec![*source],
+    };
     let is_read = |store: &Store| {
         graph.code.iter().any(|one| {
             let reads_memory = one.op1_kind() == OpKind::Memory
@@ -124,7 +132,7 @@ fn stores(version: Version<'_, '_>) -> Vec<Write> {
         found.push(Write {
             site: store.site,
             in_callee: None,
-            base: store.base.clone(),
+            base: store.base.iter().flat_map(receiver).collect(),
             offset: store.offset,
             len: Some(graph.code[store.site].memory_size().size() as i64),
             is_indexed: !store.index.is_empty(),
