@@ -37,6 +37,13 @@ pub(crate) struct Method<'d> {
     pub(crate) code: [Option<Id>; 2],
 }
 
+impl Method<'_> {
+    /// Whether it may have the signature that an interface names. The runtime's own types have no names in objects.
+    pub(crate) fn fits(&self, program: &Program<'_, '_>, signature: &str) -> bool {
+        signature.is_empty() || self.signature.is_none_or(|own| program.symbol(own).name == signature)
+    }
+}
+
 impl<'p, 'd> Descriptor<'p, 'd> {
     pub(crate) fn of(program: &'p Program<'p, 'd>, id: Id) -> Self {
         let symbol = program.symbol(id);

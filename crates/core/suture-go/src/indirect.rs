@@ -24,10 +24,6 @@ fn through_interfaces(program: &Program<'_, '_>) -> Vec<(Id, Id)> {
             methods.entry(method.name).or_default().insert(id, method);
         }
     }
-    // The linker leaves out the signature of a method that nothing calls. The runtime's own types have no names in objects.
-    let fits = |method: &Method<'_>, wanted: &str| {
-        wanted.is_empty() || method.signature.is_none_or(|own| program.symbol(own).name == wanted)
-    };
     let is_followed = |name: &str| !names::is_standard(name) && !name.starts_with("interface {");
     let mut found = Vec::new();
     for interface in program.map.interfaces.iter().filter(|own| is_followed(names::of_type(own.name))) {
@@ -36,7 +32,7 @@ fn through_interfaces(program: &Program<'_, '_>) -> Vec<(Id, Id)> {
             interface.methods.iter().map(|(name, ..)| with(name)).min_by_key(|types| types.map(HashMap::len));
         for kind in rarest.flatten().into_iter().flat_map(HashMap::keys) {
             let own = interface.methods.iter().map(|(name, signature, callers)| {
-                Some((with(name)?.get(kind).filter(|method| fits(method, signature))?, callers))
+                Some((with(name)?.get(kind).filter(|method| method.fits(program, signature))?, callers))
             });
             for (method, callers) in own.collect::<Option<Vec<_>>>().unwrap_or_default() {
                 found.extend(callers.iter().filter_map(|caller| Some((*caller, method.code[0]?))));

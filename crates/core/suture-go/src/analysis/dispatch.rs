@@ -10,7 +10,7 @@ use super::Analysis;
 use super::body::Origin;
 use super::fields::{Field, Holder};
 use crate::arch::{self, Action, CLOSURE, PASSED};
-use crate::descriptor::{Descriptor, ITAB_METHODS};
+use crate::descriptor::{Descriptor, ITAB_METHODS, Method};
 use crate::link_map::{Id, Interface, Kind};
 use crate::names;
 
@@ -20,15 +20,15 @@ type Sites = Rc<BTreeSet<Site>>;
 type CalledValues = Rc<[(usize, Origin)]>;
 /// The calls through the fields with one owner and name.
 type FieldCalls = HashMap<[String; 2], Vec<Site>>;
-/// The code of the method with one name, for each type that has it.
-type Methods = HashMap<Id, Option<Id>>;
+/// The method with one name, for each type that has it.
+type Methods<'d> = HashMap<Id, Method<'d>>;
 
 /// The tables that most comparisons never need.
 #[derive(Default)]
 pub(super) struct Dispatch<'d> {
     /// The itabs of each interface.
     itabs: OnceCell<HashMap<&'d str, Vec<Id>>>,
-    methods: OnceCell<HashMap<&'d [u8], Methods>>,
+    methods: OnceCell<HashMap<&'d [u8], Methods<'d>>>,
     packages: OnceCell<HashMap<&'d str, Vec<Id>>>,
     value_calls: RefCell<HashMap<(Id, bool), Sites>>,
     called_values: RefCell<HashMap<Id, CalledValues>>,
@@ -82,20 +82,20 @@ impl<'p, 'd> Analysis<'p, 'd> {
                 let mut all = HashMap::<_, HashMap<_, _>>::new();
                 for id in of_kind(Kind::Type) {
                     for method in Descriptor::of(program, id).methods() {
-                        all.entry(method.name).or_default().insert(id, method.code[0]);
+                        all.entry(method.name).or_default().insert(id, method);
                     }
                 }
                 all
             });
             let with = |name: &'d str| methods.get(name.as_bytes());
             let has_all = |id| {
-                interface
-                    .methods
-                    .iter()
-                    .all(|(name, ..)| with(name).is_some_and(|types| types.contains_key(id)))
+                interface.methods.iter().all(|(name, signature, _)| {
+                    let method = with(name).and_then(|types| types.get(id));
+                    method.is_some_and(|method| method.fits(program, signature))
+                })
             };
             let types = with(interface.methods[index].0).into_iter().flatten();
-            found.extend(types.filter(|(id, _)| has_all(*id)).filter_map(|(_, code)| *code));
+            found.extend(types.filter(|(id, _)| has_all(*id)).filter_map(|(_, method)| method.code[0]));
         }
         found.sort_unstable();
         found.dedup();
