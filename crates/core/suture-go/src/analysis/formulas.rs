@@ -83,6 +83,10 @@ impl Code for Function<'_, '_> {
             .collect()
     }
 
+    fn copied(&self, at: usize) -> Option<[Register; 2]> {
+        (self.body.callee(at) == "runtime.memmove").then_some([Register::RAX, Register::RBX])
+    }
+
     /// The rewriter moves a new object to make room for added fields. It still counts as the same.
     fn returns_in(&self, at: usize, register: Register) -> bool {
         if self.body.callee(at).contains(".sutureMade_") {
