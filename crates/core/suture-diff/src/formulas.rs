@@ -33,6 +33,8 @@ pub trait Code {
     fn entry(&self) -> usize;
     /// The returns and tail calls.
     fn exits(&self) -> Vec<usize>;
+    /// The registers with the results at one of those.
+    fn results(&self, exit: usize) -> Vec<Register>;
     /// For each instruction, those that can run next.
     fn successors(&self) -> &[Vec<usize>];
     /// Whether an instruction is in a loop.

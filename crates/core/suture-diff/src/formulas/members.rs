@@ -107,7 +107,8 @@ pub fn changed_calls(versions: &mut [Formulas<impl Code>; 2]) -> [BTreeSet<usize
     })
 }
 
-/// Whether a new branch leads to an instruction of the new version, and thereby skips a `kept` store or an old call.
+/// Whether a new branch leads to an instruction of the new version, and thereby changes the result, or skips a
+/// `kept` store or an old call.
 fn is_rejection([old, new]: &mut [Formulas<impl Code>; 2], at: usize, kept: &[usize]) -> bool {
     let (old_branches, old_calls) = branches_and_calls(&old.code);
     let conditions: HashSet<_> = old_branches.into_iter().map(|at| old.read(at, Location::Flags)).collect();
@@ -115,14 +116,35 @@ fn is_rejection([old, new]: &mut [Formulas<impl Code>; 2], at: usize, kept: &[us
     let (branches, mut work) = branches_and_calls(&new.code);
     work.retain(|at| callees.contains(&new.code.symbol(*at)));
     work.extend(kept);
+    let results = results(new);
+    let results_of = |side: &[bool]| -> HashSet<_> {
+        results.iter().filter(|(at, _)| side[*at]).map(|(_, value)| value).collect()
+    };
     branches.into_iter().any(|branch| {
         !conditions.contains(&new.read(branch, Location::Flags)) && {
             let edges = new.code.successors();
             let sides = edges[branch].iter().map(|next| reached(edges, vec![*next], Some(branch)));
             let (own, other): (Vec<_>, Vec<_>) = sides.partition(|side| side[at]);
-            own.iter().zip(&other).any(|(own, other)| work.iter().any(|at| other[*at] && !own[*at]))
+            own.iter().zip(&other).any(|(own, other)| {
+                results_of(own) != results_of(other) || work.iter().any(|at| other[*at] && !own[*at])
+            })
         }
     })
+}
+
+/// The instructions that make the results of a function, with their values.
+fn results(formulas: &mut Formulas<impl Code>) -> Vec<(usize, Formula)> {
+    let mut writers = Vec::new();
+    for exit in formulas.code.exits() {
+        for location in formulas.code.results(exit).into_iter().map(Location::of) {
+            if formulas.code.instructions()[exit].flow_control() == FlowControl::Return {
+                writers.extend(formulas.definitions.origins(&formulas.code, exit, location));
+            } else {
+                writers.push((Some(exit), location));
+            }
+        }
+    }
+    writers.into_iter().filter_map(|(at, location)| Some((at?, formulas.result(at?, location)))).collect()
 }
 
 /// The conditional jumps, and the calls that return.

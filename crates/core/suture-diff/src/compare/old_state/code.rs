@@ -55,6 +55,10 @@ impl Code for Function<'_, '_> {
         self.graph.exits.clone()
     }
 
+    fn results(&self, _: Site) -> Vec<Register> {
+        Vec::from_iter(self.version.program.has_result(self.version.function).then_some(Register::RAX))
+    }
+
     fn successors(&self) -> &[Vec<Site>] {
         &self.graph.next
     }
