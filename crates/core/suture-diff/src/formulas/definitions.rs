@@ -9,9 +9,9 @@ use super::Code;
 use crate::dataflow::{reads, writes};
 
 /// A branch that is further from the use of a value, in instructions, is no part of its expression.
-pub(super) const NEAR_MAX: usize = 256;
+const NEAR_MAX: usize = 256;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Location {
     Register(Register),
     Slot(i64),
@@ -123,63 +123,24 @@ impl Definitions {
         user: usize,
         writers: &[Option<usize>],
     ) -> Vec<(usize, ConditionCode)> {
-        let mut found = self.last_branches(code, writers.iter().flatten().copied().collect());
-        found.retain(|(branch, _)| code.successors()[*branch].iter().all(|next| is_near(code, *next, user)));
-        found
-    }
-
-    /// The last branches before these instructions, with the conditions that lead to those.
-    pub(super) fn last_branches(
-        &self,
-        code: &impl Code,
-        mut open: Vec<usize>,
-    ) -> Vec<(usize, ConditionCode)> {
         let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut open: Vec<_> = writers.iter().flatten().copied().collect();
         while let Some(at) = open.pop() {
             for &before in &self.previous[at] {
                 let mut branch = code.instructions()[before];
-                if branch.is_jcc_short_or_near() {
+                if !branch.is_jcc_short_or_near() {
+                    open.extend(
+                        (branch.mnemonic() != Mnemonic::Call && seen.insert(before)).then_some(before),
+                    );
+                } else if code.successors()[before].iter().all(|next| is_near(code, *next, user)) {
                     if before + 1 == at {
                         branch.negate_condition_code();
                     }
                     found.push((before, branch.condition_code()));
-                } else {
-                    open.extend(
-                        (branch.mnemonic() != Mnemonic::Call && seen.insert(before)).then_some(before),
-                    );
                 }
             }
         }
         found
-    }
-
-    /// The registers, the slot and the flags that an instruction computes with, without the address of a load.
-    pub(super) fn operands(&mut self, code: &impl Code, at: usize) -> Vec<Location> {
-        let instruction = &code.instructions()[at];
-        let (numbers, implied) = self.inputs(instruction);
-        let mut slot = None;
-        let registers = match instruction.mnemonic() {
-            Mnemonic::Call => code.arguments(at),
-            Mnemonic::Lea if code.slot(at).is_none() => {
-                vec![instruction.memory_base(), instruction.memory_index()]
-            }
-            Mnemonic::Cdqe => vec![Register::RAX],
-            _ => {
-                slot = code
-                    .slot(at)
-                    .filter(|_| numbers.iter().any(|number| instruction.op_kind(*number) == OpKind::Memory));
-                numbers.into_iter().map(|number| instruction.op_register(number)).collect()
-            }
-        };
-        let registers = registers
-            .into_iter()
-            .filter(|register| ![Register::None, Register::RIP, Register::RSP].contains(register));
-        registers.map(Location::of).chain(slot.map(Location::Slot)).chain(implied).collect()
-    }
-
-    /// For each instruction, whether one of these can run after it.
-    pub(super) fn leading_to(&self, ends: Vec<usize>) -> Vec<bool> {
-        reached(&self.previous, ends, None)
     }
 
     /// Whether each call that runs one of `others` also runs the instruction `at`.
@@ -253,7 +214,7 @@ fn copied(code: &impl Code, at: usize) -> Option<Location> {
 }
 
 /// For each instruction, whether `edges` lead there from `open` without passing `end`.
-pub(super) fn reached(edges: &[Vec<usize>], mut open: Vec<usize>, end: Option<usize>) -> Vec<bool> {
+fn reached(edges: &[Vec<usize>], mut open: Vec<usize>, end: Option<usize>) -> Vec<bool> {
     let mut found = vec![false; edges.len()];
     while let Some(at) = open.pop() {
         if !std::mem::replace(&mut found[at], true) && Some(at) != end {

@@ -7,7 +7,6 @@ use iced_x86::{Instruction, Register};
 
 use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
-use super::library;
 use super::outputs::Version;
 use super::tracer::literal;
 use crate::formulas::{Code, fingerprint};
@@ -55,10 +54,6 @@ impl Code for Function<'_, '_> {
         self.graph.exits.clone()
     }
 
-    fn results(&self, _: Site) -> Vec<Register> {
-        Vec::from_iter(self.version.program.has_result(self.version.function).then_some(Register::RAX))
-    }
-
     fn successors(&self) -> &[Vec<Site>] {
         &self.graph.next
     }
@@ -102,15 +97,6 @@ impl Code for Function<'_, '_> {
 
     fn possible_arguments(&self, _: Site) -> Vec<Register> {
         ARGUMENTS.to_vec()
-    }
-
-    fn copied(&self, at: Site) -> Option<[Register; 2]> {
-        let name = self
-            .graph
-            .calls
-            .contains_key(&at)
-            .then(|| self.version.program.callee(self.version.function, at))?;
-        (library::copies(name) && !name.contains("printf")).then_some([Register::RDI, Register::RSI])
     }
 
     fn returns_in(&self, _: Site, register: Register) -> bool {

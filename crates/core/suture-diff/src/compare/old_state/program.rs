@@ -62,8 +62,6 @@ pub(super) struct Program<'a, 'd> {
     graphs: Memo<EntityId, Rc<Graph<'d>>>,
     loops: Memo<EntityId, Rc<[BTreeSet<Site>]>>,
     values: Memo<EntityId, Rc<Values>>,
-    /// The calls through objects that may reach a function.
-    pub(super) member_calls: Memo<EntityId, Vec<(EntityId, Site)>>,
 }
 
 impl<'a, 'd> Program<'a, 'd> {
@@ -78,7 +76,6 @@ impl<'a, 'd> Program<'a, 'd> {
             graphs: Memo::new(),
             loops: Memo::new(),
             values: Memo::new(),
-            member_calls: Memo::new(),
         }
     }
 
