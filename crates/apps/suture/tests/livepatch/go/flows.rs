@@ -474,3 +474,24 @@ fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
     let (_, built) = changed(INSTALLED, RECOMPUTED, "");
     assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
 }
+
+const NAMESAKES: &str = r#"package main
+import ("bufio"; "os")
+type sink interface{ Put(int) }
+type store interface{ Put(int) bool }
+type printer struct{}
+type cache struct{}
+var kept int
+var all = []any{&printer{}, &cache{}}
+func (*printer) Put(n int) { println(n, kept) }
+func (*cache) Put(n int) bool { kept = n; return true }
+func fresh(to any) { to.(sink).Put(«9|3») }
+func stale(to any) { to.(store).Put(«9|3») }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { fresh(all[0]); stale(all[1]) } }
+"#;
+
+#[test]
+fn a_method_with_another_signature_does_not_get_the_value() {
+    let (_, built) = changed(INSTALLED, NAMESAKES, "");
+    assert_eq!(listed(&built, "already_run", &["function"]), ["main.stale"], "{built:?}");
+}
