@@ -5,18 +5,20 @@
 //! function don't affect the result.
 
 mod definitions;
+mod loops;
 mod members;
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::ops::Range;
 
 use iced_x86::{FlowControl, Instruction, Mnemonic, OpKind, Register};
 use rustc_hash::FxHashMap;
 
 use self::definitions::{Definitions, Location};
-pub use self::members::{Members, Store, changed_calls};
+pub use self::members::{Members, Role, Store, changed_calls};
 
-/// Stands for a value that a loop computes, or that is nested too deeply.
+/// Stands for a position that a loop advances, and for a value that is nested too deeply.
 const OPAQUE: u32 = 0x9e37_79b9;
 /// Stands for an address in the frame, and for a value that a caller or a callee has put there.
 const FRAME: u32 = 0x7f4a_7c15;
@@ -32,6 +34,8 @@ pub trait Code {
     fn entry(&self) -> usize;
     /// The returns and tail calls.
     fn exits(&self) -> Vec<usize>;
+    /// The registers with the results at one of those.
+    fn results(&self, exit: usize) -> Vec<Register>;
     /// For each instruction, those that can run next.
     fn successors(&self) -> &[Vec<usize>];
     /// Whether an instruction is in a loop.
@@ -50,8 +54,14 @@ pub trait Code {
     fn possible_arguments(&self, at: usize) -> Vec<Register> {
         self.arguments(at)
     }
+    /// The registers with the destination and the source, if it calls a function that copies memory.
+    fn copied(&self, at: usize) -> Option<[Register; 2]>;
     /// Whether a call leaves a result in a register.
     fn returns_in(&self, at: usize, register: Register) -> bool;
+    /// The slots in which a call leaves its result.
+    fn result_slots(&self, _at: usize) -> Option<Range<i64>> {
+        None
+    }
 }
 
 /// How a value is computed.
@@ -90,6 +100,10 @@ pub fn fingerprint(value: impl Hash) -> u32 {
     hasher.finish() as u32
 }
 
+fn content(address: u32) -> u32 {
+    fingerprint(address)
+}
+
 /// A sum of products. A compiler may shift and scale the variable of a loop, so a sum with one says nothing.
 fn sum<const N: usize>(terms: [(u32, u32); N]) -> u32 {
     if terms.iter().any(|(factor, value)| [*factor, *value].contains(&OPAQUE)) {
@@ -105,6 +119,7 @@ pub struct Formulas<C> {
     known: FxHashMap<(usize, Location), Formula>,
     /// The parameters, in the terms of a caller.
     passed: Vec<(Location, Formula)>,
+    addressing: Option<BTreeSet<usize>>,
     depth: u32,
 }
 
@@ -116,6 +131,7 @@ impl<C: Code> Formulas<C> {
             code,
             known: FxHashMap::default(),
             passed: Vec::new(),
+            addressing: None,
             depth: 0,
         }
     }
@@ -142,6 +158,30 @@ impl<C: Code> Formulas<C> {
         (instruction.op0_kind() == OpKind::Memory && !is_buffer).then_some((address, len))
     }
 
+    /// The value of the elements that a store or a copying call writes. `None` for a constant, such as a terminator.
+    pub fn element(&mut self, at: usize) -> Option<Formula> {
+        let instruction = self.code.instructions()[at];
+        let is_loaded = |code: &C, writer: usize| {
+            let load = &code.instructions()[writer];
+            matches!(load.mnemonic(), Mnemonic::Mov | Mnemonic::Movzx)
+                && load.op1_kind() == OpKind::Memory
+                && code.slot(writer).is_none()
+        };
+        let is_copy = self.code.copied(at).is_some()
+            || instruction.mnemonic() == Mnemonic::Mov
+                && matches!(
+        self.definitions.origins(&self.code, at, Location::of(instruction.op1_register()))[..],
+        [(Some(writer), _)] if is_loaded(&self.code, writer));
+        let value = if is_copy { Formula::of(content(OPAQUE)) } else { self.written(at) };
+        (value.number() > u8::MAX.into()).then_some(value)
+    }
+
+    /// The address from which a call copies.
+    pub fn source(&mut self, at: usize) -> Option<Formula> {
+        let [_, source] = self.code.copied(at)?;
+        Some(self.held(at, source))
+    }
+
     /// Whether an instruction runs in each call, or in each that runs one of the `others`. The outcome of a new check does neither.
     pub fn is_usual(&self, at: usize, others: &[usize]) -> bool {
         self.definitions.accompanies(&self.code, at, &[others, &[self.code.entry()]].concat())
@@ -163,9 +203,10 @@ impl<C: Code> Formulas<C> {
 
     fn read(&mut self, at: usize, location: Location) -> Formula {
         let writers = self.definitions.reaching(&self.code, at, location);
-        let is_choice = writers.len() > 1;
-        if is_choice && writers.iter().flatten().any(|writer| self.code.is_repeated(*writer)) {
-            return self.after_loop(at, location);
+        if (writers.len() > 1 || !self.code.is_repeated(at))
+            && writers.iter().flatten().any(|writer| self.code.is_repeated(*writer))
+        {
+            return self.after_loop(at, location, &writers);
         }
         let mut parts: Vec<_> = writers.iter().map(|writer| self.origin(*writer, location)).collect();
         // The other paths are the loop's special cases, which the compiler chooses.
@@ -184,23 +225,6 @@ impl<C: Code> Formulas<C> {
             found.conditions.extend(part.conditions);
         }
         found
-    }
-
-    /// A value that a loop writes is known if the loop only spills it, or collects flags in it.
-    fn after_loop(&mut self, at: usize, location: Location) -> Formula {
-        let origins = self.definitions.origins(&self.code, at, location);
-        let sets_flags = |writer: usize| self.code.instructions()[writer].mnemonic() == Mnemonic::Or;
-        match origins[..] {
-            [(writer, location)] => self.origin(writer, location),
-            _ if origins.iter().any(|(writer, _)| writer.is_some_and(sets_flags)) => {
-                let parts: BTreeSet<_> = origins
-                    .into_iter()
-                    .map(|(writer, location)| self.origin(writer, location).number())
-                    .collect();
-                Formula::of(fingerprint(parts))
-            }
-            _ => Formula::of(OPAQUE),
-        }
     }
 
     fn origin(&mut self, writer: Option<usize>, location: Location) -> Formula {
@@ -295,10 +319,7 @@ impl<C: Code> Formulas<C> {
             (OpKind::Register, _) if instruction.op_register(number) == Register::RSP => Formula::of(FRAME),
             (OpKind::Register, _) => self.held(at, instruction.op_register(number)),
             (OpKind::Memory, Some(slot)) => self.read(at, Location::Slot(slot)),
-            (OpKind::Memory, None) => Formula::of(match self.address(at) {
-                OPAQUE => OPAQUE,
-                address => fingerprint(address),
-            }),
+            (OpKind::Memory, None) => Formula::of(content(self.address(at))),
             _ => {
                 let immediate = instruction.try_immediate(number).unwrap_or(0);
                 let is_short = u32::try_from(immediate).is_ok() || i32::try_from(immediate as i64).is_ok();

@@ -27,7 +27,6 @@ impl Names {
     fn ask(&mut self, target: &mut Target, is_new: bool) {
         for x in [3, 4, 8] {
             let answer = if is_new {
-                self.count += x;
                 let (weight, scale, limit) = (x + self.weight, x * 2, x % 3 + 1);
                 let tabled = if x % 2 == 0 { weight } else { scale };
                 format!(

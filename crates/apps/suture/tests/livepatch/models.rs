@@ -33,7 +33,7 @@ fn model(compiler: &str) {
             } else {
                 (format!("old {name}"), ((x & 3) + 1) * 10 + 2 * x)
             };
-            counted.small += if !is_new || x & 8 != 0 { x } else { 0 };
+            counted.small += x;
             let Counted { calls, sum, small, .. } = counted;
             let expected = format!("{words} {answer}, {} {sum} {calls} {small} 56", sum + 6);
             assert_eq!(target.ask(&x.to_string()), expected, "{compiler}");

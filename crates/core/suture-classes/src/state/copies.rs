@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use suture_classfile::descriptor::split;
-use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKEVIRTUAL};
+use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC, RETURN};
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
 
@@ -61,9 +61,11 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     }
     let still_called = callees(program, &level);
     let old_calls = calls(program, Side::Old, &flow);
-    for (place, callee) in old_calls.iter().copied().filter(|(place, _)| !is_in_new_object(&flow, *place)) {
+    let on_old_objects = old_calls.iter().filter(|(place, _)| !is_in_new_object(&flow, *place));
+    let mut open: Vec<_> =
+        on_old_objects.map(|(place, callee)| (*callee, arguments(program, &flow, *place, None), 1)).collect();
+    while let Some((callee, passed, depth)) = open.pop() {
         let is_short = is_short(program, Side::Old, callee);
-        let passed = arguments(program, &flow, place, None);
         if (is_short || !still_called.contains(&(callee, Some(passed.clone()))))
             && let Some(setter) = program.flow(Side::Old, callee)
         {
@@ -73,6 +75,14 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
             };
             let set = writes(program, Side::Old, &setter).into_iter().filter(is_set);
             lost.extend(set.map(|write| (write.field, write.origin(program, &setter, Some(&passed)))));
+            let passes_on = |place: usize| {
+                depth < CALLEES_MAX - 1 && setter.digests()[place].1 == 0 && !is_in_new_object(&setter, place)
+            };
+            let deeper =
+                calls(program, Side::Old, &setter).into_iter().filter(|(place, _)| passes_on(*place));
+            open.extend(
+                deeper.map(|(place, id)| (id, arguments(program, &setter, place, Some(&passed)), depth + 1)),
+            );
         }
     }
     let cleared = cleared(program, &flow, &old_calls);
@@ -142,11 +152,22 @@ fn unset<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         before.iter().all(|was| was.field != field || was.origin(program, &old, None) != value)
     };
     let condition = |place: usize| new.digests()[place].1;
+    let was_there = |place: usize| old.digests().iter().any(|was| was.0 == new.digests()[place].0);
+    let is_work = |place: usize| {
+        matches!(
+            new.instructions[place],
+            Instruction::Member(PUTSTATIC | PUTFIELD.., _) | Instruction::Plain(IRETURN..RETURN)
+        )
+    };
     let is_usual = |place| {
         let is_old = |(digest, other): &(u64, u64)| {
             old.digests().iter().any(|was| was.0 == *digest) && *other == condition(place)
         };
-        old.digests().iter().any(|was| was.1 == condition(place))
+        // A rejection leaves the method or the round of a loop, so its branch also controls old code.
+        let mut around =
+            new.branches.iter().filter(|(branch, places)| places.contains(&place) && !was_there(*branch));
+        around.all(|(_, places)| places.clone().all(|at| !is_work(at) || !was_there(at)))
+            || old.digests().iter().any(|was| was.1 == condition(place))
             || all.iter().any(|(at, ..)| is_old(&new.digests()[*at]))
     };
     let added = all.iter().filter(|(_, field, value)| {

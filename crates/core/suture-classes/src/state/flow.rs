@@ -203,6 +203,19 @@ impl<'c> Flow<'c> {
         found
     }
 
+    /// The nodes that are used as positions in arrays or texts.
+    pub(super) fn indexes(&self) -> impl Iterator<Item = usize> {
+        self.instructions.iter().enumerate().flat_map(|(place, instruction)| match instruction {
+            Instruction::Member(_, method) if method.name == "arraycopy" => {
+                [self.operand(place, 1), self.operand(place, 3)].concat()
+            }
+            Instruction::Member(_, method) if method.name.starts_with("charAt") => self.operand(place, 1),
+            // The loads and the stores of elements.
+            Instruction::Plain(46..=53 | 79..=86) => self.operand(place, 1),
+            _ => Vec::new(),
+        })
+    }
+
     /// Whether each call makes the object or assigns the field before it gets to `place`, so that it reads no earlier value there.
     pub(super) fn has_assigned(&self, place: usize, field: &suture_classfile::Member) -> bool {
         let objects = self.operand(place, 0);

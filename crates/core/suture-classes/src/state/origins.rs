@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use suture_classfile::Instruction;
 use suture_classfile::opcode::{INVOKEVIRTUAL, NEW};
-use suture_classfile::{Instruction, Member};
 
 use super::flow::{Flow, digest, shallow};
+use super::products::returns;
 use super::program::{Program, Side};
 use crate::names::CONSTRUCTOR;
 
 const DEPTH_MAX: u32 = 64;
-const IOR: u8 = 0x80;
-const LOR: u8 = 0x81;
+const CALLEES_MAX: u32 = 3;
 
 /// Variables and checks that leave the method don't affect it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -22,12 +22,17 @@ struct Walk<'a, 'p> {
     flow: &'a Flow<'a>,
     passed: Option<&'a [Origin]>,
     known: HashMap<usize, Origin>,
+    /// How many calls lead here.
+    level: u32,
 }
 
 impl Origin {
-    pub(super) const BYTES: Self = Self(0);
-    /// A value that a loop computes, or that is nested too deeply.
+    /// A position that a loop advances, or a value that is nested too deeply.
     const OPAQUE: Self = Self(1);
+
+    pub(super) fn and(self, other: Self) -> Self {
+        Self(digest((self, other)))
+    }
 
     /// That of an operand in a method that was `passed` these arguments, or in the changed method itself.
     pub(super) fn of(
@@ -37,7 +42,7 @@ impl Origin {
         slot: usize,
         passed: Option<&[Self]>,
     ) -> Self {
-        Walk { program, flow, passed, known: HashMap::new() }.operand(place, slot, 0)
+        Walk { program, flow, passed, known: HashMap::new(), level: 0 }.operand(place, slot, 0)
     }
 }
 
@@ -51,11 +56,9 @@ impl Walk<'_, '_> {
                 .skip(*node)
                 .any(|later| matches!(later, Instruction::Jump(_, target) if target <= node))
         };
-        let sets_flags =
-            |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Plain(IOR | LOR)));
+
         if depth > DEPTH_MAX
-            || nodes.len() > 1 && nodes.iter().any(is_repeated) && !nodes.iter().any(sets_flags)
-            || self.is_redeclared(place, &nodes)
+            || nodes.len() > 1 && flow.indexes().any(|index| nodes.contains(&index) && is_repeated(&index))
         {
             return Origin::OPAQUE;
         }
@@ -78,26 +81,29 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Whether a call gets the result of a method whose parameters the fix changes, as when it passes a check down to a reader.
-    fn is_redeclared(&self, user: usize, nodes: &[usize]) -> bool {
-        let called = |at: usize| match self.flow.instructions.get(at) {
-            Some(Instruction::Member(INVOKEVIRTUAL.., method)) => Some(method),
-            _ => None,
+    /// The result of a method that only one version has, as when the fix adds a parameter to pass a check down.
+    fn inlined(&self, instruction: &Instruction, arguments: &[Origin]) -> Option<Origin> {
+        let (program, Instruction::Member(INVOKEVIRTUAL.., method)) = (self.program, instruction) else {
+            return None;
         };
-        let is_own =
-            |method| [Side::Old, Side::New].map(|side| self.program.declaration(side, method).is_some());
-        called(user).is_some()
-            && nodes.iter().filter_map(|node| called(*node)).any(|method| {
-                matches!(is_own(method), [true, false] | [false, true]) && self.is_named_in_both(method)
-            })
-    }
-
-    fn is_named_in_both(&self, method: &Member) -> bool {
-        let versions = self.program.versions;
-        [&versions.old, &versions.new].iter().all(|jar| {
-            jar.get(&*method.owner)
-                .is_some_and(|class| class.methods.iter().any(|own| own.name == method.name))
-        })
+        let flow = match [Side::Old, Side::New].map(|side| program.declaration(side, method)) {
+            _ if self.level == CALLEES_MAX => None,
+            [Some(id), None] => program.flow(Side::Old, id),
+            [None, Some(id)] => program.flow(Side::New, id),
+            _ => None,
+        }?;
+        let mut walk = Walk {
+            program,
+            flow: &flow,
+            passed: Some(arguments),
+            known: HashMap::new(),
+            level: self.level + 1,
+        };
+        let result = |place| {
+            let branches = flow.branches.iter().filter(|(_, places)| places.contains(&place));
+            branches.fold(walk.operand(place, 0, 0), |value, (branch, _)| value.and(walk.node(*branch, 0)))
+        };
+        returns(&flow).map(result).reduce(Origin::and)
     }
 
     fn node(&mut self, node: usize, depth: u32) -> Origin {
@@ -122,7 +128,9 @@ impl Walk<'_, '_> {
         };
         let operands: Vec<_> =
             (0..flow.operands[user].len()).map(|slot| self.operand(user, slot, depth + 1)).collect();
-        let found = Origin(digest((shallow(instruction), operands)));
+        let found = self
+            .inlined(instruction, &operands)
+            .unwrap_or_else(|| Origin(digest((shallow(instruction), operands))));
         self.known.insert(node, found);
         found
     }

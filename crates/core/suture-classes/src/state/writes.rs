@@ -8,8 +8,6 @@ use super::idioms;
 use super::origins::Origin;
 use super::program::{Id, Program, Side};
 
-const BASTORE: u8 = 0x54;
-const CASTORE: u8 = 0x55;
 const IADD: u8 = 0x60;
 const DSUB: u8 = 0x67;
 
@@ -23,13 +21,14 @@ pub(super) struct Write<'p> {
 }
 
 impl Write<'_> {
-    /// The elements of a buffer may be filled in any way.
     pub(super) fn origin(&self, program: &Program<'_>, flow: &Flow<'_>, passed: Option<&[Origin]>) -> Origin {
-        let is_buffer = match &flow.instructions[self.place] {
-            Instruction::Member(_, method) => method.name == "arraycopy",
-            other => matches!(other, Instruction::Plain(BASTORE | CASTORE)),
-        };
-        if is_buffer { Origin::BYTES } else { Origin::of(program, flow, self.place, self.slot, passed) }
+        let of = |place, slot| Origin::of(program, flow, place, slot, passed);
+        match &flow.instructions[self.place] {
+            Instruction::Member(_, method) if method.name == "arraycopy" => {
+                of(self.place, 0).and(of(self.place, 1))
+            }
+            _ => of(self.place, self.slot),
+        }
     }
 }
 
@@ -39,11 +38,13 @@ pub(super) fn is_in_new_object(flow: &Flow<'_>, place: usize) -> bool {
         && flow.operand(place, 0).iter().all(is_new)
 }
 
-/// Whether a write does more than add to a sum.
+/// Whether a write does more than advance in an array.
 pub(super) fn is_kept(flow: &Flow<'_>, write: &Write<'_>) -> bool {
     let is_own = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Member(GETFIELD | GETSTATIC, field)) if field.name == write.field[1]);
     let is_sum = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Plain(IADD..=DSUB)));
-    !(write.value.iter().all(is_sum) && flow.slice(write.place).iter().any(is_own))
+    !(write.value.iter().all(is_sum)
+        && flow.slice(write.place).iter().any(is_own)
+        && flow.indexes().any(|node| is_own(&node)))
 }
 
 pub(super) fn writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'p>> {

@@ -1,6 +1,7 @@
 //! Finds the instructions that may have written a register, the flags or a slot of the frame.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 
 use iced_x86::{ConditionCode, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -9,9 +10,9 @@ use super::Code;
 use crate::dataflow::{reads, writes};
 
 /// A branch that is further from the use of a value, in instructions, is no part of its expression.
-const NEAR_MAX: usize = 256;
+pub(super) const NEAR_MAX: usize = 256;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Location {
     Register(Register),
     Slot(i64),
@@ -28,6 +29,8 @@ pub(super) struct Definitions {
     previous: Vec<Vec<usize>>,
     /// The locations that each instruction writes, once a search has passed it.
     written: Vec<Option<Vec<Location>>>,
+    /// The same for the slots with the results of calls.
+    filled: FxHashMap<usize, Range<i64>>,
     /// The answers of earlier searches, at which later ones end.
     known: FxHashMap<(usize, Location), Vec<Option<usize>>>,
     info: InstructionInfoFactory,
@@ -44,12 +47,13 @@ impl Definitions {
         Self {
             written: vec![None; previous.len()],
             previous,
+            filled: FxHashMap::default(),
             known: FxHashMap::default(),
             info: InstructionInfoFactory::new(),
         }
     }
 
-    /// The writers of the value that an instruction finds in a location. `None` stands for the caller.
+    /// The writers of the value that an instruction finds in a location. `None` stands for another function.
     pub(super) fn reaching(&mut self, code: &impl Code, at: usize, location: Location) -> Vec<Option<usize>> {
         let (mut found, mut open, mut seen) = (Vec::new(), vec![at], FxHashSet::default());
         while let Some(at) = open.pop() {
@@ -67,6 +71,8 @@ impl Definitions {
                 }
                 if self.writes(code, before, location) {
                     found.push(Some(before));
+                } else if self.fills(code, before, location) {
+                    found.push(None);
                 } else {
                     open.push(before);
                 }
@@ -98,6 +104,14 @@ impl Definitions {
         found
     }
 
+    /// Whether a call returns its result in a slot, which may have held another variable before.
+    fn fills(&mut self, code: &impl Code, at: usize, location: Location) -> bool {
+        let (Location::Slot(slot), Mnemonic::Call) = (location, code.instructions()[at].mnemonic()) else {
+            return false;
+        };
+        self.filled.entry(at).or_insert_with(|| code.result_slots(at).unwrap_or_default()).contains(&slot)
+    }
+
     fn writes(&mut self, code: &impl Code, at: usize, location: Location) -> bool {
         let instruction = &code.instructions()[at];
         if instruction.mnemonic() == Mnemonic::Call {
@@ -123,24 +137,63 @@ impl Definitions {
         user: usize,
         writers: &[Option<usize>],
     ) -> Vec<(usize, ConditionCode)> {
+        let mut found = self.last_branches(code, writers.iter().flatten().copied().collect());
+        found.retain(|(branch, _)| code.successors()[*branch].iter().all(|next| is_near(code, *next, user)));
+        found
+    }
+
+    /// The last branches before these instructions, with the conditions that lead to those.
+    pub(super) fn last_branches(
+        &self,
+        code: &impl Code,
+        mut open: Vec<usize>,
+    ) -> Vec<(usize, ConditionCode)> {
         let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
-        let mut open: Vec<_> = writers.iter().flatten().copied().collect();
         while let Some(at) = open.pop() {
             for &before in &self.previous[at] {
                 let mut branch = code.instructions()[before];
-                if !branch.is_jcc_short_or_near() {
-                    open.extend(
-                        (branch.mnemonic() != Mnemonic::Call && seen.insert(before)).then_some(before),
-                    );
-                } else if code.successors()[before].iter().all(|next| is_near(code, *next, user)) {
+                if branch.is_jcc_short_or_near() {
                     if before + 1 == at {
                         branch.negate_condition_code();
                     }
                     found.push((before, branch.condition_code()));
+                } else {
+                    open.extend(
+                        (branch.mnemonic() != Mnemonic::Call && seen.insert(before)).then_some(before),
+                    );
                 }
             }
         }
         found
+    }
+
+    /// The registers, the slot and the flags that an instruction computes with, without the address of a load.
+    pub(super) fn operands(&mut self, code: &impl Code, at: usize) -> Vec<Location> {
+        let instruction = &code.instructions()[at];
+        let (numbers, implied) = self.inputs(instruction);
+        let mut slot = None;
+        let registers = match instruction.mnemonic() {
+            Mnemonic::Call => code.arguments(at),
+            Mnemonic::Lea if code.slot(at).is_none() => {
+                vec![instruction.memory_base(), instruction.memory_index()]
+            }
+            Mnemonic::Cdqe => vec![Register::RAX],
+            _ => {
+                slot = code
+                    .slot(at)
+                    .filter(|_| numbers.iter().any(|number| instruction.op_kind(*number) == OpKind::Memory));
+                numbers.into_iter().map(|number| instruction.op_register(number)).collect()
+            }
+        };
+        let registers = registers
+            .into_iter()
+            .filter(|register| ![Register::None, Register::RIP, Register::RSP].contains(register));
+        registers.map(Location::of).chain(slot.map(Location::Slot)).chain(implied).collect()
+    }
+
+    /// For each instruction, whether one of these can run after it.
+    pub(super) fn leading_to(&self, ends: Vec<usize>) -> Vec<bool> {
+        reached(&self.previous, ends, None)
     }
 
     /// Whether each call that runs one of `others` also runs the instruction `at`.
@@ -214,7 +267,7 @@ fn copied(code: &impl Code, at: usize) -> Option<Location> {
 }
 
 /// For each instruction, whether `edges` lead there from `open` without passing `end`.
-fn reached(edges: &[Vec<usize>], mut open: Vec<usize>, end: Option<usize>) -> Vec<bool> {
+pub(super) fn reached(edges: &[Vec<usize>], mut open: Vec<usize>, end: Option<usize>) -> Vec<bool> {
     let mut found = vec![false; edges.len()];
     while let Some(at) = open.pop() {
         if !std::mem::replace(&mut found[at], true) && Some(at) != end {

@@ -30,6 +30,10 @@ impl<'d> Analysis<'_, 'd> {
     }
 }
 
+fn register(place: &Place) -> Option<Register> {
+    if let Place::Register(register) = place { Some(*register) } else { None }
+}
+
 impl Code for Function<'_, '_> {
     fn instructions(&self) -> &[Instruction] {
         &self.instructions
@@ -41,6 +45,10 @@ impl Code for Function<'_, '_> {
 
     fn exits(&self) -> Vec<usize> {
         (0..self.instructions.len()).filter(|at| self.body.steps[*at].action == Action::Return).collect()
+    }
+
+    fn results(&self, exit: usize) -> Vec<Register> {
+        self.body.steps[exit].reads.iter().filter_map(register).collect()
     }
 
     fn successors(&self) -> &[Vec<usize>] {
@@ -78,9 +86,11 @@ impl Code for Function<'_, '_> {
             .iter()
             .skip(self.body.is_indirect(at).into())
             .filter(|_| !self.body.allocates(at));
-        places
-            .filter_map(|place| if let Place::Register(register) = place { Some(*register) } else { None })
-            .collect()
+        places.filter_map(register).collect()
+    }
+
+    fn copied(&self, at: usize) -> Option<[Register; 2]> {
+        (self.body.callee(at) == "runtime.memmove").then_some([Register::RAX, Register::RBX])
     }
 
     /// The rewriter moves a new object to make room for added fields. It still counts as the same.

@@ -3,7 +3,7 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use suture_diff::formulas::{Formulas, Members, Store, changed_calls};
+use suture_diff::formulas::{Formulas, Members, Role, Store, changed_calls};
 
 use super::copies::{self, written};
 use super::edits::{Edit, Edits};
@@ -17,7 +17,15 @@ use crate::names;
 /// The fingerprint of an address, and a length.
 type Field = (u32, usize);
 
+/// The removed entries of maps, the elements of buffers, and the sources of copies each count as one field.
+const ENTRIES: Field = (0, 0);
+const ELEMENTS: Field = (1, 0);
+const COPIES: Field = (2, 0);
+/// The stores in so many levels of callees count as those of a function.
+const CALLEES_MAX: u32 = 2;
+
 /// The memory that a step changes.
+#[derive(Clone, Copy)]
 struct Target<'d> {
     sink: Sink<'d>,
     /// The place of the pointer to it.
@@ -32,11 +40,12 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     let (old, function) = (&edits.sides[0], edit.ids[0]);
     let mut formulas = [0, 1].map(|side| edits.sides[side].formulas(edit.ids[side]));
     let calls = changed_calls(&mut formulas);
-    let fields = Members::new(
-        [0, 1].map(|side| stores(&edits.sides[side], edit.ids[side], &mut formulas[side], &calls[side])),
-    );
+
+    let fields = Members::new([0, 1].map(|side| {
+        stores(&edits.sides[side], edit.ids[side], &mut formulas[side], &calls[side], CALLEES_MAX)
+    }));
     let (body, mut outputs) = (old.body(function), results(edits, edit, &mut formulas));
-    let (mut found, mut pointers) = unset(edits, edit, &fields, &formulas[1]);
+    let (mut found, mut pointers) = unset(edits, edit, &fields, &mut formulas);
     let object = |at: usize| body.steps[at].pointer.map(|(base, _)| body.origins(at, base));
     let holds_counted = |output: &Output<'_>| output.functions.iter().any(|id| counted.contains(id));
     let takes_counted =
@@ -61,7 +70,9 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
                 outputs.extend(
                     edit.outputs[0].iter().filter(|output| output.at == at && !holds_counted(output)),
                 );
-                found.extend(copies::serving_owner(old, function, (at, base)));
+                if !extends_result(&body, at, base) {
+                    found.extend(copies::serving_owner(old, function, (at, base)));
+                }
             }
             Some(base) => pointers.push((at, base)),
         }
@@ -73,11 +84,51 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     found
 }
 
-/// That of a store, or of a removal from a map. Atomic updates are those of locks and counts.
+/// Whether a store appends to a slice that the function returns. Its callers decide how long that lives.
+fn extends_result(body: &Body<'_>, store: usize, base: Place) -> bool {
+    let arrays = body.origins(store, base);
+    let returns = (0..body.steps.len()).filter(|at| body.steps[*at].action == Action::Return);
+    let mut results =
+        returns.flat_map(|at| body.steps[at].reads.iter().flat_map(move |place| body.origins(at, *place)));
+    body.appends(store)
+        && arrays.iter().all(|(origin, _)| origin.is_some())
+        && results.any(|result| arrays.contains(&result))
+}
+
+/// Whether a copy moves bytes within the buffer that the first parameter points to.
+fn shifts(body: &Body<'_>, call: usize) -> bool {
+    let origins = |(at, place)| body.origins(at, place).into_iter();
+    let parameters = |place| -> BTreeSet<_> {
+        let uses = reach([(call, place)], usize::MAX, |used| {
+            let sums = origins(used)
+                .filter_map(|(origin, _)| origin)
+                .filter(|at| body.steps[*at].action == Action::Compute);
+            sums.flat_map(|at| {
+                let step = &body.steps[at];
+                step.reads
+                    .iter()
+                    .copied()
+                    .chain(step.pointer.map(|(base, _)| base))
+                    .map(move |place| (at, place))
+            })
+        });
+        uses.into_iter()
+            .flat_map(origins)
+            .filter(|(origin, _)| origin.is_none())
+            .map(|(_, place)| place)
+            .collect()
+    };
+    let [to, from] = [PASSED[0], PASSED[1]].map(parameters);
+    to.contains(&PASSED[0]) && from.contains(&PASSED[0])
+}
+
+/// That of a store, of a copy, or of a removal from a map. Atomic updates are those of locks and counts.
 fn target<'d>(body: &Body<'d>, at: usize) -> Option<Target<'d>> {
     let (step, callee) = (&body.steps[at], body.callee(at));
     let (sink, base) = if callee.starts_with("runtime.mapdelete") || callee == "runtime.mapclear" {
         (Sink::Argument(callee, PASSED[1]), Some(PASSED[1]))
+    } else if callee == "runtime.memmove" {
+        (Sink::Argument(callee, PASSED[0]), Some(PASSED[0]))
     } else {
         (
             written(body, at).filter(|_| !step.instruction.has_lock_prefix())?,
@@ -93,30 +144,61 @@ fn stores<'a, 'd>(
     function: Id,
     formulas: &mut Formulas<Function<'a, 'd>>,
     calls: &BTreeSet<usize>,
+    levels: u32,
 ) -> Vec<(Field, Store<Target<'d>>)> {
     let body = analysis.body(function);
-    let describe = |at| {
-        let detail = target(&body, at)?;
-        let field = if body.steps[at].action == Action::Call { (0, 0) } else { formulas.member(at)? };
-        let is_work = body.steps[at].action != Action::Call
-            && (is_counter(analysis, &body, formulas, at) || body.appends(at));
-        Some((field, Store { at, value: formulas.written(at), is_work, detail }))
-    };
-    let mut found: Vec<_> = (0..body.steps.len()).filter_map(describe).flat_map(words).collect();
+    let mut found = Vec::new();
+    for at in 0..body.steps.len() {
+        let Some(detail) = target(&body, at) else { continue };
+        let (source, is_call) = (formulas.source(at), body.steps[at].action == Action::Call);
+        let field = if is_call {
+            source.is_none().then_some(ENTRIES)
+        } else {
+            formulas.member(at).filter(|_| !body.appends(at))
+        };
+        if let Some(field) = field {
+            let role = if is_call { Role::Value } else { role(analysis, &body, formulas, at) };
+            found.extend(words((field, Store { at, value: formulas.written(at), role, detail })));
+        } else {
+            let parts = [
+                (ELEMENTS, formulas.element(at)),
+                (COPIES, source.filter(|_| !(is_parser(analysis, function) && shifts(&body, at)))),
+            ]
+            .into_iter();
+            found.extend(parts.filter_map(|(field, value)| {
+                Some((field, Store { at, value: value?, role: Role::Content, detail }))
+            }));
+        }
+    }
     for &at in calls.iter().filter(|at| !names::is_standard(body.callee(**at))) {
         let Some(id) = body.target(at).filter(|_| body.steps[at].action == Action::Call) else { continue };
         let (callee, mut inner) = (analysis.body(id), formulas.of_callee(at, analysis.code(id)));
-        for (field, store) in stores(analysis, id, &mut inner, &BTreeSet::new()) {
+        let deeper = callee.calls().filter(|call| levels > 1 && inner.is_usual(*call, &[])).collect();
+        for (field, store) in stores(analysis, id, &mut inner, &deeper, levels - 1) {
             if let Some([(None, place)]) =
                 store.detail.base.map(|base| callee.origins(store.at, base)).as_deref()
             {
-                let detail =
-                    Target { base: Some(*place), is_certain: inner.is_usual(store.at, &[]), ..store.detail };
-                found.push((field, Store { at, detail, ..store }));
+                let detail = Target {
+                    base: Some(*place),
+                    is_certain: store.detail.is_certain && inner.is_usual(store.at, &[]),
+                    ..store.detail
+                };
+                let is_length = store.role == Role::Total && takes_parsed_input(analysis, &body, at);
+                let role = if is_length { Role::Position } else { store.role };
+                found.push((field, Store { at, role, detail, ..store }));
             }
         }
     }
     found
+}
+
+fn parses(analysis: &Analysis<'_, '_>, body: &Body<'_>, at: usize) -> bool {
+    body.steps[at].action == Action::Call && body.target(at).is_some_and(|callee| is_parser(analysis, callee))
+}
+
+fn takes_parsed_input(analysis: &Analysis<'_, '_>, body: &Body<'_>, call: usize) -> bool {
+    let origins = body.steps[call].reads.iter().flat_map(|place| body.origins(call, *place));
+    origins.filter_map(|(origin, _)| origin).any(|at| parses(analysis, body, at))
 }
 
 /// Splits a store that clears or copies two fields at once.
@@ -127,27 +209,33 @@ fn words(((address, len), store): (Field, Store<Target<'_>>)) -> Vec<(Field, Sto
     vec![((address, 8), store), ((address.wrapping_add(8), 8), second)]
 }
 
-/// Whether a store adds to the value that it replaces, as that of a count, a list or a parser's position does.
-fn is_counter(
+/// A store that extends a list, or that keeps the rest of a parser's input, sets a position.
+fn role(
     analysis: &Analysis<'_, '_>,
     body: &Body<'_>,
     formulas: &mut Formulas<Function<'_, '_>>,
     store: usize,
-) -> bool {
+) -> Role {
     let memory = |at: usize| (body.target(at), body.steps[at].pointer.map(|(_, offset)| offset));
+    let passes_slice =
+        |at: usize| body.callee(at).starts_with("runtime.growslice") || parses(analysis, body, at);
     let summands = |at: usize| {
         let step = &body.steps[at];
-        let parses =
-            step.action == Action::Call && body.target(at).is_some_and(|callee| is_parser(analysis, callee));
-        let places = step.reads.iter().filter(move |_| {
-            at == store || parses || body.callee(at).starts_with("runtime.growslice") || step.lowers.is_some()
-        });
+        let is_followed = at == store || step.lowers.is_some() || passes_slice(at);
+        let places = step.reads.iter().filter(move |_| is_followed);
         places.flat_map(move |place| body.origins(at, *place)).filter_map(|(origin, _)| origin)
     };
-    body.steps[store].lowers.is_some()
-        || reach([store], usize::MAX, summands).into_iter().any(|at| {
-            at != store && memory(at) == memory(store) && formulas.address(at) == formulas.address(store)
-        })
+    let parts = reach([store], usize::MAX, summands);
+    let is_own = |&at: &usize| {
+        at != store && memory(at) == memory(store) && formulas.address(at) == formulas.address(store)
+    };
+    if body.steps[store].lowers.is_none() && !parts.iter().any(is_own) {
+        Role::Value
+    } else if parts.iter().any(|at| passes_slice(*at)) {
+        Role::Position
+    } else {
+        formulas.role_of_sum(store)
+    }
 }
 
 /// The truth values and numbers that only the old version returns.
@@ -170,7 +258,7 @@ fn unset(
     edits: &Edits<'_, '_>,
     edit: &Edit<'_>,
     fields: &Members<Field, Target<'_>>,
-    formulas: &Formulas<Function<'_, '_>>,
+    formulas: &mut [Formulas<Function<'_, '_>>; 2],
 ) -> (Vec<Keeper>, Vec<(usize, Place)>) {
     let ([old, new], [before, after]) = (&edits.sides, edit.ids);
     let (body, mut variables, mut parameters) = (new.body(after), Vec::new(), Vec::new());

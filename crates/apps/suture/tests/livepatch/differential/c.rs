@@ -221,7 +221,12 @@ fn template(shape: Shape) -> [&'static str; 4] {
             LOGIN,
             ASK_RIGHT,
         ],
-        Shape::NewReset => [
+        Shape::Total => ["USER APART void login@(struct user@ *own, long n) { own->granted += n «|¦&» own->claim; }", "", LOGIN, ASK_RIGHT],
+Shape::LoopResult => ["USER long claims@[4]; APART void login@(struct user@ *own, long n) {
+            for (long i = 0; i <= own->id; i++) if (claims@[i] «>¦<» n) n = claims@[i]; own->granted = n; }", "", LOGIN, ASK_RIGHT],
+Shape::Buffer => ["struct user@ { long id; char key[8]; } *user@; APART void login@(struct user@ *own, long n) {
+            for (long i = 0; i <= own->id; i++) own->key[i] = (n > 0) «|¦&» own->id; }", "", LOGIN, "return n <= STRICT || (n <= LAX && user@->key[0]);"],
+Shape::NewReset => [
             "USER APART void logout@(struct user@ *own) { own->claim = served; «¦own->granted = 0;» }
             APART void login@(struct user@ *own, long n) { own->granted = n; logout@(own); }",
             "",

@@ -173,6 +173,20 @@ fn template(shape: Shape) -> &'static str {
             "type user@ struct { claim, granted int }; var own@ *user@ APART login@(own *user@, n int) { \
              own.granted = n «|¦&» own.claim } §§ own@ = &user@{}; login@(own@, LAX) § return n <= STRICT || n <= own@.granted"
         }
+        Shape::Total => {
+            "type user@ struct { claim, granted int }; var own@ *user@ APART login@(own *user@, n int) { \
+             own.granted += n «|¦&» own.claim } §§ own@ = &user@{}; login@(own@, LAX) § return n <= STRICT || n <= own@.granted"
+        }
+        Shape::LoopResult => {
+            "type user@ struct { claims [4]int; granted int }; var own@ *user@ APART login@(own *user@, n int) { \
+             for _, claim := range own.claims { if claim «>¦<» n { n = claim } }; own.granted = n } §§ \
+             own@ = &user@{}; login@(own@, LAX) § return n <= STRICT || n <= own@.granted"
+        }
+        Shape::Buffer => {
+            "type user@ struct { id byte; key [8]byte }; var own@ *user@ APART login@(own *user@, n byte) { \
+             for i := range own.key { own.key[i] = n «|¦&» own.id } } §§ own@ = &user@{}; login@(own@, 1) § \
+             return n <= STRICT || n <= LAX && own@.key[0] > 0"
+        }
         Shape::NewReset => {
             "type user@ struct { claim, granted int }; var own@ *user@ APART logout@(own *user@) { own.claim = 1; \
              «¦own.granted = 0» } §§ own@ = &user@{0, LAX}; logout@(own@) § return n <= STRICT || n <= own@.granted"

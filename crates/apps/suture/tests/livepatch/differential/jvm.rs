@@ -179,6 +179,20 @@ fn template(shape: Shape) -> &'static str {
             "static class User { int granted; void login(int n) { granted = n «|¦&» granted; } } static User user; §§ \
              user = new User(); user.login(LAX); § return n <= STRICT || n <= user.granted;"
         }
+        Shape::Total => {
+            "static class User { int claim, granted; void login(int n) { granted += n «|¦&» claim; } } static User user; §§ \
+             user = new User(); user.login(LAX); § return n <= STRICT || n <= user.granted;"
+        }
+        Shape::LoopResult => {
+            "static class User { int granted, claims[] = {0}; void login(int n) { for (int claim : claims) \
+             if (claim «>¦<» n) n = claim; granted = n; } } static User user; §§ user = new User(); user.login(LAX); § \
+             return n <= STRICT || n <= user.granted;"
+        }
+        Shape::Buffer => {
+            "static class User { byte id, key[] = {0}; void login(int n) { for (int i = 0; i < key.length; i++) \
+             key[i] = (byte) (n «|¦&» id); } } static User user; §§ user = new User(); user.login(1); § \
+             return n <= STRICT || n <= LAX && user.key[0] > 0;"
+        }
         Shape::NewReset => {
             "static class User { int claim, granted; void logout(int n) { claim = n; «¦granted = 0;» } } static User user; §§ \
              user = new User(); user.granted = LAX; user.logout(1); § return n <= STRICT || n <= user.granted;"

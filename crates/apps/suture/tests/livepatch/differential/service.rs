@@ -92,6 +92,12 @@ shapes! {
     Recomputed false,
     /// The fix makes a logout reset a right.
     NewReset false,
+    /// A login adds another amount to a quota.
+    Total false,
+    /// A login finds the largest claim in a loop, and the fix takes the smallest.
+    LoopResult false,
+    /// A login fills a buffer with other bytes.
+    Buffer false,
 }
 
 /// The kind of variable that holds a limit.

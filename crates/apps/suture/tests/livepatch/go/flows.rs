@@ -415,7 +415,7 @@ fn a_closure_may_change_with_its_maker_if_it_is_only_passed_down() {
 
 const RECOMPUTED: &str = r#"package main
 import ("bufio"; "os")
-type user struct{ claim, id, granted int; admin bool; name string; rights [8]int; known map[int]int; next *user }
+type user struct{ claim, id, granted int; admin bool; name string; rights [8]int; known map[int]int; key []byte; next *user }
 var kept, last, limits = &user{}, 0, struct{ lax, strict int }{9, 3}
 func grant(u *user, n int) { u.granted = n }
 func weak(n, rounds int) int { return n + rounds + last }
@@ -447,17 +447,39 @@ func staleHelper(u *user, n int) { admit(n «^|&» u.id, u) }
 func staleLogout(u *user, n int) { if n > 0 { u.granted = n } else { u.id = 0«|; u.granted = 0» } }
 func staleGroups(u *user, n int) { for of := u; of != nil; of = of.next { n |= of.claim«| & 7» }; u.granted = n }
 func staleDeleted(u *user, n int) { u.id = n«|; delete(u.known, n)» }
+func staleCredit(u *user, n int) { u.granted += n«| & 7» }
+func staleBonus(u *user, n int) { u.id = n«; u.granted += n|» }
+func staleFee(u *user, n int) { u.id = n«|; u.granted -= n» }
+func staleTotal(u *user, n int) { for of := u; of != nil; of = of.next { n += of.claim«| & 7» }; u.granted = n }
+func staleSummand(u *user, n int) { for of := u; of != nil; of = of.next { n += of.«claim|id» }; u.granted = n }
+func staleVotes(u *user, n int) { for of := u; of != nil; of = of.next { if of.claim > «3|4» { n++ } }; u.granted = n }
+func staleRounds(u *user, n int) { for i := 0; i < «1000|9000»; i++ { n = weak(n, 1) }; u.granted = n }
+func staleKey(u *user, n int) { for i := range u.key { u.key[i] = u.name[i] «^|&» byte(n) } }
+func staleAppended(u *user, n int) { u.key = append(u.key, byte(n «^|&» u.id)) }
+func stalePrefix(u *user, n int) { copy(u.key, u.name«|[n:]») }
+func staleLoneReset(u *user, n int) { u.id = n«|; if n == 3 { u.granted = 0 }» }
+func staleFailure(u *user, n int) { if n == 3 { «|u.granted = 0;» return }; u.id = n }
+func welcome(u *user, n int) { admit(n, u); println() }
+func staleDeep(u *user, n int) { welcome(u, n «^|&» u.id) }
 func freshCheck(u *user, n int) { «|if n > 99 { return };» u.granted = n&15 + 3*u.id }
 func freshCall(u *user, n int) { «|if strong(n, 0) > 0 { return };» u.granted = weak(n, 1) + n + 1 }
 func freshSlice(u *user, n int) { «|if len(u.next.name) < 9 { return };» u.name = u.next.name[4:] }
 func freshRejection(u *user, n int) { «|if n > 99 { u.claim = 0; return };» u.granted = n & 15 }
-func freshCounter(u *user, n int) { u.id += «1|2» }
+func staleAttempts(u *user, n int) { u.claim = n«|; u.id++» }
+func staleLeak(u *user, n int) { u.claim = n«; u.id++|» }
+func freshDepth(u *user, n int) { «|u.id++;» u.claim = weak(n, 1)«|; u.id--» }
+func freshShift(in []byte, n int) []byte { copy(in[1:], in[n+«1|2»:]); return in }
+func freshPosition(u *user, n int) { u.key[u.id] = 0; u.id += n«| + n» }
+func freshInLoop(u *user, n int) { for of := u; of != nil; of = of.next { «|if of.id < 0 { return };» n += of.claim }; u.granted = n }
 func answer(u *user, n int) {
 	staleAll(u, n); staleArgument(u, n); staleCallee(u, n); staleComparison(u, n); staleCondition(u, n);
 	staleConjunct(u, n); staleElement(u, n); staleEntry(u, n); staleField(u, n); staleGlobal(u, n);
 	staleMask(u, n); staleOperator(u, n); staleOrder(u, n); staleReset(u, n); staleResetByCall(u, n);
 	staleResetNested(u, n); staleRevoked(u, n); staleSetter(u, n); staleText(u, n); staleVariable(u, n);
-	freshCheck(u, n); freshCall(u, n); freshSlice(u, n); freshRejection(u, n); freshCounter(u, n); grant(u, n)
+	freshCheck(u, n); freshCall(u, n); freshSlice(u, n); freshRejection(u, n); freshDepth(u, n); grant(u, n)
+	staleCredit(u, n); staleBonus(u, n); staleFee(u, n); staleTotal(u, n); staleSummand(u, n); staleVotes(u, n)
+	staleRounds(u, n); staleKey(u, n); staleAppended(u, n); stalePrefix(u, n); staleLoneReset(u, n); staleFailure(u, n)
+	staleDeep(u, n); freshPosition(u, n); freshInLoop(u, n); staleAttempts(u, n); staleLeak(u, n); freshShift(u.key, n)
 	staleHelper(u, n); staleLogout(u, n); staleDeleted(u, n); staleGroups(u, n); u.admin = staleVerdict(n); println(freshAnswer(n))
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { answer(kept, len(lines.Text())) } }

@@ -411,6 +411,25 @@ class User {
     void withResetByCall(int n) { claim = n; «|grant(0);» }
     void withSetter(int n) { grant(n & «15|7»); }
     int withVerdict(int n) { return n & «15|7»; }
+    void withAttempts(int n) { claim = n; «|calls++;» }
+    void withBonus(int n) { claim = n; «role += n;|» }
+    void withCredit(int n) { role += n«| & 7»; }
+    void withFee(int n) { claim = n; «|role -= n;» }
+    void withTotal(int n) { for (int right : rights) n += right«| & 7»; role = n; }
+    void withVotes(int n) { for (int right : rights) if (right > «3|4») n++; role = n; }
+    void withRounds(int n) { for (int i = 0; i < «1000|9000»; i++) n = Integer.reverse(n); role = n; }
+    void withKey(char[] text) { for (int i = 0; i < 8; i++) name[i] = (char) (text[i] ^ «3|5»); }
+    void withPrefix(char[] text) { System.arraycopy(text, «0|2», name, 0, 2); }
+    void withLoneReset(int n) { claim = n; «|if (n == 3) role = 0;» }
+    void withFailure(int n) { if (n == 3) { «|role = 0;» return; } claim = n; }
+    void welcome(int n) { admit(n); System.out.println(n); }
+    void withDepth(int n) { welcome(n & «15|7»); }
+    static int mask(int n«|, int bits») { return n & «15|bits»; }
+    void withParameter(int n) { role = Math.abs(mask(n«|, 7»)); }
+    static int read(int n«|, int limit») { «|if (n > limit) throw new Error();» return n & 15; }
+    void limited(int n) { role = Math.abs(read(n«|, 7»)); }
+    void advanced(int n) { name[calls] = 0; calls += n«| + n»; }
+    void looped(int n) { for (int right : rights) { «|if (right < 0) throw new Error();» n += right; } role = n; }
     void keep(int n) { role = withVerdict(n); }
     void guarded(int n) { «|if (n > 99) { level = 0; return; }» role = n > 3 ? n & 15 : 1; }
     void helped(int n) { «role = n|grant(n)»; }
@@ -435,9 +454,11 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
     assert_eq!(
         already_run(&pair, &target).replace("User.", ""),
-        "added checked cleared copied element masked moved nested other passed \
+        "added checked cleared copied counted element masked moved nested other passed \
          setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed \
-         withArgument withCallee withChoice withCondition withConstant withElement withField withGroups withHelper withLogout withMask \
-         withObject withOperator withOrder withRemoval withReset withResetByCall withSetter withVerdict"
+         withArgument withAttempts withBonus withCallee withChoice withCondition withConstant withCredit withDepth withElement \
+         withFailure withFee withField withGroups withHelper withKey withLogout withLoneReset withMask withObject \
+         withOperator withOrder withParameter withPrefix withRemoval withReset withResetByCall withRounds withSetter withTotal \
+         withVerdict withVotes"
     );
 }

@@ -18,7 +18,7 @@ const USERS_MAX: usize = 64;
 pub(super) fn all_calls(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
     let mut found = calls_by_name(program, function);
     if is_callback(program, function) {
-        found.extend(methods::calls(program, function, &|_| true));
+        found.extend(program.member_calls.get(function, || methods::calls(program, function, &|_| true)));
     }
     found
 }

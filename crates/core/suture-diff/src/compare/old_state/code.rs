@@ -1,14 +1,17 @@
 //! Describes a function of C, C++ or Rust to [`crate::formulas`].
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::rc::Rc;
 
 use iced_x86::{Instruction, Register};
 
 use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
+use super::library;
 use super::outputs::Version;
 use super::tracer::literal;
+use super::values::Source;
 use crate::formulas::{Code, fingerprint};
 
 const ARGUMENTS: [Register; 6] =
@@ -54,6 +57,10 @@ impl Code for Function<'_, '_> {
         self.graph.exits.clone()
     }
 
+    fn results(&self, _: Site) -> Vec<Register> {
+        Vec::from_iter(self.version.program.has_result(self.version.function).then_some(Register::RAX))
+    }
+
     fn successors(&self) -> &[Vec<Site>] {
         &self.graph.next
     }
@@ -97,6 +104,28 @@ impl Code for Function<'_, '_> {
 
     fn possible_arguments(&self, _: Site) -> Vec<Register> {
         ARGUMENTS.to_vec()
+    }
+
+    fn copied(&self, at: Site) -> Option<[Register; 2]> {
+        let name = self
+            .graph
+            .calls
+            .contains_key(&at)
+            .then(|| self.version.program.callee(self.version.function, at))?;
+        (library::copies(name) && !name.contains("printf")).then_some([Register::RDI, Register::RSI])
+    }
+
+    fn result_slots(&self, at: Site) -> Option<Range<i64>> {
+        let Version { program, function, .. } = self.version;
+        let [Source::Frame(start)] = program.values(function).calls.get(&at)?.arguments[0][..] else {
+            return None;
+        };
+        let callee = program.local_callee(function, at)?;
+        let len = program.aggregate_result_len(callee)?;
+        // Rust's own convention needn't return the address.
+        let is_in_memory =
+            len > 16 || program.values(callee).stores.iter().any(|store| store.base == [Source::Argument(0)]);
+        is_in_memory.then(|| start..start.saturating_add_unsigned(len))
     }
 
     fn returns_in(&self, _: Site, register: Register) -> bool {

@@ -62,6 +62,8 @@ pub(super) struct Program<'a, 'd> {
     graphs: Memo<EntityId, Rc<Graph<'d>>>,
     loops: Memo<EntityId, Rc<[BTreeSet<Site>]>>,
     values: Memo<EntityId, Rc<Values>>,
+    /// The calls through objects that may reach a function.
+    pub(super) member_calls: Memo<EntityId, Vec<(EntityId, Site)>>,
 }
 
 impl<'a, 'd> Program<'a, 'd> {
@@ -76,6 +78,7 @@ impl<'a, 'd> Program<'a, 'd> {
             graphs: Memo::new(),
             loops: Memo::new(),
             values: Memo::new(),
+            member_calls: Memo::new(),
         }
     }
 
@@ -210,18 +213,32 @@ impl<'a, 'd> Program<'a, 'd> {
 
     /// Whether the first argument of a function points to the room for its result (psABI x86-64, 3.2.3).
     pub(super) fn returns_in_memory(&self, function: EntityId) -> bool {
-        let result = self.debug.and_then(|debug| {
-            let signature = debug.signature_at(self.side.entity(function).address).ok()??;
-            debug.shape(bare(debug, signature.result).ok()??).ok()
-        });
-        matches!(result.as_deref(), Some(Shape::Aggregate(_)))
+        self.aggregate_result_len(function).is_some()
             && self.values(function).returned.contains(&Source::Argument(0))
+    }
+
+    pub(super) fn aggregate_result_len(&self, function: EntityId) -> Option<u64> {
+        let debug = self.debug?;
+        let signature = debug.signature_at(self.side.entity(function).address).ok()??;
+        match &*debug.shape(bare(debug, signature.result).ok()??).ok()? {
+            Shape::Aggregate(aggregate) => Some(aggregate.size),
+            _ => None,
+        }
     }
 
     pub(super) fn has_parameters(&self, function: EntityId) -> bool {
         let signature =
             self.debug.and_then(|debug| debug.signature_at(self.side.entity(function).address).ok()?);
         signature.is_none_or(|signature| !signature.parameters.is_empty())
+    }
+
+    /// Whether the compiler passes more arguments than the source has, such as the members that the function reads.
+    pub(super) fn has_own_convention(&self, function: EntityId) -> bool {
+        let values = self.values(function);
+        let mut used = values.stores.iter().flat_map(|store| store.base.iter().chain(&store.index));
+        self.arity(function).is_none_or(|arity| {
+            used.any(|source| matches!(source, Source::Argument(number) if *number >= arity))
+        })
     }
 
     /// The number of parameters of a function. `None` also for a clone, from which the compiler may have removed some.

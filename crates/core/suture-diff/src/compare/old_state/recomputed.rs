@@ -2,6 +2,8 @@
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::rc::Rc;
 
 use iced_x86::Register;
 
@@ -15,14 +17,18 @@ use super::program::Program;
 use super::results::Change;
 use super::values::Source;
 use super::writes::{MEMBER_LEN, Object, Write, writes};
-use crate::formulas::{Formula, Formulas, Members, Store, changed_calls};
+use crate::formulas::{Formula, Formulas, Members, Role, Store, changed_calls};
 use crate::side::EntityId;
 
-/// In so many levels of callees, the old version may have made a store that the new one has inlined.
+/// The stores in so many levels of callees count as those of a function.
 const CALLEES_MAX: u32 = 2;
 
 /// An object, the start and the end of some of its bytes, and the callees that may have returned it.
 type Member = (Object, i64, i64, BTreeSet<String>);
+
+/// The formulas of callees, by their calls.
+#[derive(Default)]
+struct Callees<'a, 'd>(BTreeMap<Site, (Formulas<Function<'a, 'd>>, Self)>);
 
 /// The holder of a value that the new version would have computed in another way, or would have reset.
 pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<Holder> {
@@ -30,52 +36,28 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
     let versions = [old, new];
     let mut formulas = versions.map(|version| Formulas::new(Function::of(version)));
     let calls = changed_calls(&mut formulas);
-    let members = Members::new([0, 1].map(|side| stores(versions[side], &mut formulas[side], &calls[side])));
-    replaced(change, all, &members).or_else(|| unset(change, all, &members, &formulas[1])).or_else(|| {
+    let mut members =
+        Members::new([0, 1].map(|side| stores(versions[side], &mut formulas[side], &calls[side])));
+    if old.program.has_own_convention(old.function) {
+        members.drop_moved_sums(|was, is| {
+            [was, is].iter().all(|((sink, _), ..)| matches!(sink, Sink::Argument(_)))
+                && (was.1, was.2) == (is.1, is.2)
+        });
+    }
+    replaced(change, all, &members).or_else(|| unset(change, all, &members, &mut formulas)).or_else(|| {
         let [before, after] = [0, 1].map(|side| returned(versions[side], &mut formulas[side]));
         before.iter().find(|was| was.is_lost(&after))?;
         Search::for_default(phases).of_exit(old.function, Exit::Result, Product::Setting, 0)
     })
 }
 
-/// Those of a function, of its setters and of the callees at `calls`. [`super::copies`] compares texts.
+/// Those of a function, of its setters and of the callees at `calls`. [`super::copies`] compares printed texts.
 fn stores<'a, 'd>(
     version: Version<'a, 'd>,
     formulas: &mut Formulas<Function<'a, 'd>>,
     calls: &BTreeSet<Site>,
-) -> Vec<(Member, Store<Write>)> {
-    let mut callees = BTreeMap::new();
-    let describe = |write: Write| {
-        let (object, bytes) =
-            write.place(version).filter(|_| write.len.is_some() || write.value == [Source::Number(0)])?;
-        // The offsets in a loop that fills a new array depend on how it is unrolled.
-        let is_stepped = write.steps() > usize::from(!write.is_indexed);
-        let makers: BTreeSet<_> = write
-            .base
-            .iter()
-            .filter_map(|source| match source {
-                Source::Result(site) | Source::InResult(site) if object.0 == Sink::Allocation => {
-                    Some(version.callee(*site))
-                }
-                _ => None,
-            })
-            .collect();
-        let value = match write.in_callee {
-            _ if is_stepped && object.0 == Sink::Allocation => return None,
-            Some((function, store)) if is_side_effect(version.program, function, store) => return None,
-            Some((function, store)) => callees
-                .entry(write.site)
-                .or_insert_with(|| {
-                    formulas.of_callee(write.site, Function::of(Version { function, ..version }))
-                })
-                .written(store),
-            None => formulas.written(write.site),
-        };
-        Some((
-            (object, bytes.start, bytes.end, makers),
-            Store { at: write.site, value, is_work: !write.sets_member(), detail: write },
-        ))
-    };
+) -> Vec<(Member, Store<Rc<Write>>)> {
+    let (mut found, mut callees) = (Vec::new(), Callees::default());
     let Version { program, function, .. } = version;
     let follows = |site| {
         calls.contains(&site)
@@ -83,7 +65,58 @@ fn stores<'a, 'd>(
                 .local_callee(function, site)
                 .is_some_and(|id| !library::only_manages_memory(&program.name(id)))
     };
-    writes(version, 1, &follows).into_iter().filter_map(describe).collect()
+    for write in writes(version, CALLEES_MAX, &follows).into_iter().map(Rc::new) {
+        let Some((object, bytes)) = write.place(version) else { continue };
+        // The offsets in a loop that fills a new array depend on how it is unrolled.
+        let is_stepped = write.steps() > usize::from(!write.is_indexed);
+        if is_stepped && object.0 == Sink::Allocation
+            || write.callees.iter().any(|(id, site)| is_side_effect(program, *id, *site))
+        {
+            continue;
+        }
+        let maker = |source: &Source| match source {
+            Source::Result(site) | Source::InResult(site) if object.0 == Sink::Allocation => {
+                Some(version.callee(*site))
+            }
+            _ => None,
+        };
+        let (mut own, mut below, mut at) = (&mut *formulas, &mut callees, write.site);
+        for &(function, site) in &write.callees {
+            let callee =
+                || (own.of_callee(at, Function::of(Version { function, ..version })), Callees::default());
+            let entry = below.0.entry(at).or_insert_with(callee);
+            (own, below, at) = (&mut entry.0, &mut entry.1, site);
+        }
+        for (bytes, value, role) in described(&write, bytes, own, at) {
+            let member = (object, bytes.start, bytes.end, write.base.iter().filter_map(maker).collect());
+            found.push((member, Store { at: write.site, value, role, detail: write.clone() }));
+        }
+    }
+    found
+}
+
+/// The parts of an object that the instruction `at` sets. The contents of all its buffers count as one part.
+fn described(
+    write: &Write,
+    bytes: Range<i64>,
+    formulas: &mut Formulas<Function<'_, '_>>,
+    at: Site,
+) -> Vec<(Range<i64>, Formula, Role)> {
+    let is_stored = write.len.is_some() || write.value == [Source::Number(0)];
+    let source = formulas.source(at).filter(|_| !is_stored);
+    if write.len == Some(1) && write.is_indexed || source.is_some() {
+        let element = formulas.element(at).filter(|_| write.callees.is_empty() || write.is_lasting());
+        let parts = [(0..0, element), (bytes.start..i64::MAX, source.filter(|_| write.is_lasting()))];
+        return parts.into_iter().filter_map(|(part, value)| Some((part, value?, Role::Content))).collect();
+    }
+    let role = match write.len {
+        _ if !is_stored => return Vec::new(),
+        _ if !write.is_lasting() => Role::Position,
+        None | Some(9..) if write.is_indexed => Role::Position,
+        _ if write.is_sum => formulas.role_of_sum(at),
+        _ => Role::Value,
+    };
+    vec![(bytes, formulas.written(at), role)]
 }
 
 /// Whether a callee stores only on some paths, and something other than an argument.
@@ -96,7 +129,7 @@ fn is_side_effect(program: &Program<'_, '_>, callee: EntityId, site: Site) -> bo
 fn replaced(
     change: &Change<'_, '_>,
     all: &[Change<'_, '_>],
-    members: &Members<Member, Write>,
+    members: &Members<Member, Rc<Write>>,
 ) -> Option<Holder> {
     let Change { phases, old, .. } = *change;
     members.replaced().filter(|(_, store)| !writes_lock(old, store.at, all)).find_map(
@@ -104,32 +137,34 @@ fn replaced(
             let behind = |mut search: Search<'_, '_>| {
                 search.behind(old.function, store.at, (&store.detail.base, offset), Product::Object, 0)
             };
-            let may_be_error = || {
-                matches!(sink, Sink::Argument(0) | Sink::Allocation)
-                    && old.program.has_result(old.function)
-                    && old.may_write_error(store.at)
-            };
+
             match behind(Search::for_default(phases)) {
-                Some(Holder::Unknown) if may_be_error() => behind(Search::new(phases)),
+                Some(Holder::Unknown) if may_be_error(old, sink, store.at) => behind(Search::new(phases)),
                 found => unless_returned(change, (sink, offset), found),
             }
         },
     )
 }
 
+fn may_be_error(version: Version<'_, '_>, sink: Sink, at: Site) -> bool {
+    matches!(sink, Sink::Argument(0) | Sink::Allocation)
+        && version.program.has_result(version.function)
+        && version.may_write_error(at)
+}
+
 fn unset(
     change: &Change<'_, '_>,
     all: &[Change<'_, '_>],
-    members: &Members<Member, Write>,
-    new: &Formulas<Function<'_, '_>>,
+    members: &Members<Member, Rc<Write>>,
+    formulas: &mut [Formulas<Function<'_, '_>>; 2],
 ) -> Option<Holder> {
     let Change { phases, old, .. } = *change;
     let earlier = LazyCell::new(|| writes(old, CALLEES_MAX, &|_| true));
     let mut search = Search::for_default(phases);
-    let mut added = members.added(new).into_iter().filter(|((object, ..), store)| {
+    let mut added = members.added(formulas).into_iter().filter(|((object, ..), store)| {
         !store.detail.is_indexed && object.0 != Sink::Allocation && !writes_lock(change.new, store.at, all)
     });
-    added.find_map(|(member @ &(object, start, end, _), _)| {
+    added.find_map(|(member @ &(object, start, end, _), store)| {
         let was_set = |offset| {
             earlier.iter().any(|was| {
                 was.place(old).is_some_and(|(written, bytes)| {
@@ -141,8 +176,18 @@ fn unset(
             (start..end).step_by(MEMBER_LEN).find(|offset| members.was_set(member) || !was_set(*offset))?;
         match object.0 {
             Sink::Argument(number) => {
-                let found = search.of_exit(old.function, Exit::Argument(number, offset), Product::Object, 0);
-                unless_returned(change, (object.0, offset), found)
+                let keeper = |search: &mut Search<'_, '_>| {
+                    search.of_exit(old.function, Exit::Argument(number, offset), Product::Object, 0)
+                };
+                match keeper(&mut search) {
+                    Some(Holder::Unknown)
+                        if may_be_error(change.new, object.0, store.at)
+                            && old.program.returns_in_memory(old.function) =>
+                    {
+                        keeper(&mut Search::new(phases))
+                    }
+                    found => unless_returned(change, (object.0, offset), found),
+                }
             }
             Sink::Variable((id, _)) => Some(Holder::Variable(id)),
             Sink::Allocation | Sink::Result => None,

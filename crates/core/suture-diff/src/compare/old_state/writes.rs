@@ -23,15 +23,17 @@ pub(super) type Object = (Sink, bool);
 /// A write by a function or by one of its callees, in the terms of that function.
 pub(super) struct Write {
     pub(super) site: Site,
-    /// The function that is called there, and its own instruction.
-    pub(super) in_callee: Option<(EntityId, Site)>,
+    /// The functions that are called from there, each with its own call or store.
+    pub(super) callees: Vec<(EntityId, Site)>,
     pub(super) base: Value,
     pub(super) offset: i64,
     /// `None` if a library function writes.
     pub(super) len: Option<i64>,
     /// Whether the place varies, as that of an element does.
     pub(super) is_indexed: bool,
-    /// Whether it adds to a sum, or is made by a callee that neither sets nor clears a member for its caller.
+    /// Whether it adds to the value that it replaces.
+    pub(super) is_sum: bool,
+    /// Whether it is made by a callee that neither sets nor clears a member for its caller.
     is_work: bool,
     pub(super) kind: Kind,
     pub(super) value: Value,
@@ -54,16 +56,11 @@ impl Write {
         self.base.iter().filter(|source| matches!(source, Source::Number(_))).count()
     }
 
-    /// Whether it is no counter, follows no cursor, and fills no object of its callee.
+    /// Whether it follows no cursor, and fills no object of its callee.
     pub(super) fn is_lasting(&self) -> bool {
         !self.is_work
             && !self.base.contains(&Source::Result(self.site))
             && pointers(&self.base).max(self.steps()) <= ORIGINS_MAX
-    }
-
-    /// Whether it also fills no buffer.
-    pub(super) fn sets_member(&self) -> bool {
-        self.is_lasting() && (!self.is_indexed || matches!(self.len, Some(2..=8)))
     }
 
     pub(super) fn place(&self, version: Version<'_, '_>) -> Option<(Object, Range<i64>)> {
@@ -131,12 +128,13 @@ fn stores(version: Version<'_, '_>) -> Vec<Write> {
         };
         found.push(Write {
             site: store.site,
-            in_callee: None,
+            callees: Vec::new(),
             base: store.base.iter().flat_map(receiver).collect(),
             offset: store.offset,
             len: Some(graph.code[store.site].memory_size().size() as i64),
             is_indexed: !store.index.is_empty(),
-            is_work: store.is_update() && !matches!(kind, Kind::Flags(_))
+            is_work: false,
+            is_sum: store.is_update() && !matches!(kind, Kind::Flags(_))
                 || matches!(
                     producer.mnemonic(),
                     Mnemonic::Inc | Mnemonic::Dec | Mnemonic::Add | Mnemonic::Sub | Mnemonic::Lea
@@ -185,12 +183,13 @@ pub(super) fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Sit
             };
             let base = call.arguments[0].clone();
             found.push(Write {
-                in_callee: None,
+                callees: Vec::new(),
                 site,
                 base,
                 offset: 0,
                 len: None,
                 is_indexed: false,
+                is_sum: false,
                 is_work: false,
                 kind,
                 value,
@@ -207,7 +206,7 @@ pub(super) fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Sit
             for inner in writes(Version { function: callee, ..version }, levels - 1, &|_| true) {
                 found.push(Write {
                     site,
-                    in_callee: Some((callee, inner.site)),
+                    callees: [vec![(callee, inner.site)], inner.callees].concat(),
                     base: in_caller(&inner.base),
                     value: in_caller(&inner.value),
                     is_work: inner.is_work
