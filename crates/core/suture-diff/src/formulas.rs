@@ -58,10 +58,20 @@ pub trait Code {
     fn copied(&self, at: usize) -> Option<[Register; 2]>;
     /// Whether a call leaves a result in a register.
     fn returns_in(&self, at: usize, register: Register) -> bool;
-    /// The slots in which a call leaves its result.
-    fn result_slots(&self, _at: usize) -> Option<Range<i64>> {
-        None
+    /// The parts of the frame that a call writes.
+    fn outputs(&self, _at: usize) -> Vec<Output> {
+        Vec::new()
     }
+}
+
+/// Slots that a callee writes through a pointer.
+pub struct Output {
+    /// Their offsets in the frame.
+    pub slots: Range<i64>,
+    /// Whether they take its result, so that their earlier content doesn't matter.
+    pub is_result: bool,
+    /// Whether the call describes their value. Otherwise it is unknown.
+    pub is_described: bool,
 }
 
 /// How a value is computed.
@@ -158,7 +168,7 @@ impl<C: Code> Formulas<C> {
         (instruction.op0_kind() == OpKind::Memory && !is_buffer).then_some((address, len))
     }
 
-    /// The value of the elements that a store or a copying call writes. `None` for a constant, such as a terminator.
+    /// The value of the elements that a store or a copying call writes. `None` for a terminator or a separator.
     pub fn element(&mut self, at: usize) -> Option<Formula> {
         let instruction = self.code.instructions()[at];
         let is_loaded = |code: &C, writer: usize| {
@@ -173,7 +183,7 @@ impl<C: Code> Formulas<C> {
         self.definitions.origins(&self.code, at, Location::of(instruction.op1_register()))[..],
         [(Some(writer), _)] if is_loaded(&self.code, writer));
         let value = if is_copy { Formula::of(content(OPAQUE)) } else { self.written(at) };
-        (value.number() > u8::MAX.into()).then_some(value)
+        (value.number() == 1 || value.number() > u8::MAX.into()).then_some(value)
     }
 
     /// The address from which a call copies.
@@ -301,7 +311,9 @@ impl<C: Code> Formulas<C> {
             _ if instruction.flow_control() != FlowControl::Next => {
                 let arguments: Vec<_> =
                     self.code.arguments(at).into_iter().map(|register| self.held(at, register)).collect();
-                fingerprint((self.code.symbol(at), arguments, location))
+                // The layout of the frame differs between builds.
+                let register = matches!(location, Location::Register(_)).then_some(location);
+                fingerprint((self.code.symbol(at), arguments, register))
             }
             name => {
                 let (operands, implied) = self.definitions.inputs(&instruction);

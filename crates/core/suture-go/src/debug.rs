@@ -65,6 +65,8 @@ struct Pending {
     layouts: Vec<(Attributes, Vec<Attributes>)>,
     constants: Vec<Attributes>,
     variables: Vec<Attributes>,
+    /// The types that a generic function names `.param0` and so on: the index of the name, and the real type.
+    aliases: Vec<(usize, Option<Entry>)>,
 }
 
 impl Facts {
@@ -97,6 +99,9 @@ impl Facts {
         let mut units = dwarf.units();
         while let Some(header) = units.next().map_err(|error| damaged(&error))? {
             facts.read_unit(&dwarf, &header, &mut pending).map_err(|error| damaged(&error))?;
+        }
+        for (index, kind) in pending.aliases {
+            facts.type_names[index].1 = facts.type_name(kind).into();
         }
         for (own, members) in pending.layouts {
             let member = |member: Attributes| {
@@ -206,6 +211,7 @@ impl Facts {
                     };
                     match (depth, tag) {
                         (1, gimli::DW_TAG_structure_type) => pending.layouts.push((own, Vec::new())),
+                        (2, _) => pending.aliases.push((self.type_names.len() - 1, own.kind)),
                         (1, _) if tag != gimli::DW_TAG_subroutine_type => {
                             pending.layouts.push((own, vec![underlying]));
                         }

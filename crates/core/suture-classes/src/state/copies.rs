@@ -12,13 +12,15 @@ use super::origins::Origin;
 use super::products::returns;
 use super::program::{Id, Program, Side, id};
 use super::results::changed_methods;
-use super::writes::{Write, is_in_new_object, is_kept, writes};
+use super::writes::{Write, all_writes, is_in_new_object, is_kept, writes};
 use crate::findings::Findings;
 use crate::initialiser::decision;
 use crate::names;
 
 /// In so many levels of callees, the new version may make the copy instead.
 const CALLEES_MAX: usize = 3;
+/// The same for callees that hand their parameters on.
+const DEPTH_MAX: usize = 8;
 /// In instructions.
 const SETTER_LEN_MAX: usize = 8;
 const ACONST_NULL: u8 = 0x01;
@@ -64,7 +66,9 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let on_old_objects = old_calls.iter().filter(|(place, _)| !is_in_new_object(&flow, *place));
     let mut open: Vec<_> =
         on_old_objects.map(|(place, callee)| (*callee, arguments(program, &flow, *place, None), 1)).collect();
+    let mut followed = BTreeSet::new();
     while let Some((callee, passed, depth)) = open.pop() {
+        followed.insert(callee);
         let is_short = is_short(program, Side::Old, callee);
         if (is_short || !still_called.contains(&(callee, Some(passed.clone()))))
             && let Some(setter) = program.flow(Side::Old, callee)
@@ -76,7 +80,12 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
             let set = writes(program, Side::Old, &setter).into_iter().filter(is_set);
             lost.extend(set.map(|write| (write.field, write.origin(program, &setter, Some(&passed)))));
             let passes_on = |place: usize| {
-                depth < CALLEES_MAX - 1 && setter.digests()[place].1 == 0 && !is_in_new_object(&setter, place)
+                let delegates = (1..setter.operands[place].len()).any(|slot| {
+                    setter.operand(place, slot).iter().all(|node| *node >= setter.instructions.len())
+                });
+                (depth < CALLEES_MAX - 1 || delegates && depth < DEPTH_MAX)
+                    && setter.digests()[place].1 == 0
+                    && !is_in_new_object(&setter, place)
             };
             let deeper =
                 calls(program, Side::Old, &setter).into_iter().filter(|(place, _)| passes_on(*place));
@@ -86,7 +95,7 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         }
     }
     let cleared = cleared(program, &flow, &old_calls);
-    for depth in 0..=CALLEES_MAX {
+    for depth in 0..=DEPTH_MAX {
         for (id, passed) in &level {
             let Some(flow) = program.flow(Side::New, *id) else { continue };
             // An object that is cleared for each request may send more input through its parser. That is an added check.
@@ -98,10 +107,11 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
                 });
             }
         }
-        if lost.is_empty() || depth == CALLEES_MAX {
+        if lost.is_empty() || depth == DEPTH_MAX {
             break;
         }
         level = callees(program, &level);
+        level.retain(|(id, _)| depth < CALLEES_MAX || followed.contains(id));
     }
     lost.into_iter().map(|(field, _)| field).collect()
 }
@@ -128,10 +138,10 @@ fn unset<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     for callee in old_calls.iter().filter_map(|(_, id)| program.flow(Side::Old, *id)) {
         known.extend(writes(program, Side::Old, &callee).iter().map(|write| write.field));
     }
-    let before = writes(program, Side::Old, &old);
-    let mut all: Vec<_> = writes(program, Side::New, &new)
+    let before = all_writes(program, Side::Old, &old);
+    let mut all: Vec<_> = all_writes(program, Side::New, &new)
         .into_iter()
-        .filter(|write| is_kept(&new, write))
+        .filter(|write| is_kept(&new, write) && !is_new_failure([&old, &new], write.place))
         .map(|write| (write.place, write.field, write.origin(program, &new, None)))
         .collect();
     for (place, id) in calls(program, Side::New, &new) {
@@ -177,6 +187,13 @@ fn unset<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         .filter(|(place, ..)| is_usual(*place) && !is_in_new_object(&new, *place))
         .map(|(_, field, _)| *field)
         .collect()
+}
+
+/// Whether an instruction leads to an exception that only the new version throws.
+fn is_new_failure([old, new]: [&Flow<'_>; 2], place: usize) -> bool {
+    let is_branch = |at: &usize| matches!(new.instructions[*at], Instruction::Jump(..));
+    let was_there = |at: usize| old.digests().iter().any(|was| was.0 == new.digests()[at].0);
+    new.throws[place] && !(0..place).rfind(is_branch).is_some_and(was_there)
 }
 
 /// The fields in which callers keep a truth value or a number that only the old version of a method returns.

@@ -33,9 +33,18 @@ pub(super) fn adds_to_collection(method: &Member) -> bool {
     method.owner.starts_with("java/util/") && begins_with(&method.name, "add put")
 }
 
-/// Whether it removes from a collection, fills an array, or sets an element or an atomic variable.
-pub(super) fn overwrites_content(method: &Member) -> bool {
-    method.owner.starts_with("java/util/") && ["remove", "clear", "fill", "set"].contains(&&*method.name)
+/// Whether it changes a collection, an array, a builder of strings or an atomic variable.
+pub(super) fn changes_content(method: &Member) -> bool {
+    const VERBS: &str =
+        "add put offer push merge compute remove retain clear fill increment decrement getAnd compareAnd";
+    method.owner.starts_with("java/util/") && (method.name == "set" || begins_with(&method.name, VERBS))
+        || method.owner.starts_with("java/lang/StringBu") && method.name == "append"
+}
+
+/// Whether it returns an element or a view of a collection.
+pub(super) fn returns_a_part(method: &Member) -> bool {
+    method.owner.starts_with("java/util/")
+        && begins_with(&method.name, "get computeIfAbsent keySet values entrySet iterator")
 }
 
 /// The slot of the argument that a method changes.

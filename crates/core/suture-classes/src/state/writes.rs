@@ -1,7 +1,9 @@
 //! Lists the instructions of a method that change fields.
 
 use suture_classfile::Instruction;
-use suture_classfile::opcode::{GETFIELD, GETSTATIC, NEW, PUTFIELD, PUTSTATIC};
+use suture_classfile::opcode::{
+    GETFIELD, GETSTATIC, INVOKEINTERFACE, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC,
+};
 
 use super::flow::Flow;
 use super::idioms;
@@ -47,23 +49,33 @@ pub(super) fn is_kept(flow: &Flow<'_>, write: &Write<'_>) -> bool {
         && flow.indexes().any(|node| is_own(&node)))
 }
 
+/// Those after which a method can return.
 pub(super) fn writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'p>> {
+    all_writes(program, side, flow).into_iter().filter(|write| !flow.throws[write.place]).collect()
+}
+
+pub(super) fn all_writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<Write<'p>> {
     let mut found = Vec::new();
-    for (place, instruction) in flow.instructions.iter().enumerate().filter(|(place, _)| !flow.throws[*place])
-    {
+    for (place, instruction) in flow.instructions.iter().enumerate() {
         let last = flow.operands[place].len().saturating_sub(1);
         let (holders, slot) = match instruction {
             Instruction::Member(PUTFIELD | PUTSTATIC, _) => (vec![place], last),
             Instruction::Member(_, method) if method.name == "arraycopy" => (flow.operand(place, 2), 0),
-            Instruction::Member(_, method)
-                if idioms::adds_to_collection(method) || idioms::overwrites_content(method) =>
-            {
+            Instruction::Member(_, method) if idioms::changes_content(method) => {
                 (flow.operand(place, 0), last)
             }
             _ if idioms::is_array_store(instruction) => (flow.operand(place, 0), last),
             _ => continue,
         };
-        for node in holders {
+        let whole = |node: usize| match flow.instructions.get(node) {
+            Some(Instruction::Member(INVOKEVIRTUAL | INVOKEINTERFACE, method))
+                if idioms::returns_a_part(method) =>
+            {
+                flow.operand(node, 0)
+            }
+            _ => vec![node],
+        };
+        for node in holders.into_iter().flat_map(whole) {
             if let Some(Instruction::Member(GETSTATIC..=PUTFIELD, member)) = flow.instructions.get(node)
                 && let Some(field) = program.declaration(side, member)
             {

@@ -1,12 +1,11 @@
 //! Finds the instructions that may have written a register, the flags or a slot of the frame.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::ops::Range;
 
 use iced_x86::{ConditionCode, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::Code;
+use super::{Code, Output};
 use crate::dataflow::{reads, writes};
 
 /// A branch that is further from the use of a value, in instructions, is no part of its expression.
@@ -29,8 +28,8 @@ pub(super) struct Definitions {
     previous: Vec<Vec<usize>>,
     /// The locations that each instruction writes, once a search has passed it.
     written: Vec<Option<Vec<Location>>>,
-    /// The same for the slots with the results of calls.
-    filled: FxHashMap<usize, Range<i64>>,
+    /// The same for the slots that calls write.
+    outputs: FxHashMap<usize, Vec<Output>>,
     /// The answers of earlier searches, at which later ones end.
     known: FxHashMap<(usize, Location), Vec<Option<usize>>>,
     info: InstructionInfoFactory,
@@ -47,7 +46,7 @@ impl Definitions {
         Self {
             written: vec![None; previous.len()],
             previous,
-            filled: FxHashMap::default(),
+            outputs: FxHashMap::default(),
             known: FxHashMap::default(),
             info: InstructionInfoFactory::new(),
         }
@@ -71,8 +70,9 @@ impl Definitions {
                 }
                 if self.writes(code, before, location) {
                     found.push(Some(before));
-                } else if self.fills(code, before, location) {
-                    found.push(None);
+                } else if let Some(output) = self.output(code, before, location) {
+                    found.push(output.is_described.then_some(before));
+                    open.extend((!output.is_result).then_some(before));
                 } else {
                     open.push(before);
                 }
@@ -104,12 +104,16 @@ impl Definitions {
         found
     }
 
-    /// Whether a call returns its result in a slot, which may have held another variable before.
-    fn fills(&mut self, code: &impl Code, at: usize, location: Location) -> bool {
+    /// The output of a call that has a location.
+    fn output(&mut self, code: &impl Code, at: usize, location: Location) -> Option<&Output> {
         let (Location::Slot(slot), Mnemonic::Call) = (location, code.instructions()[at].mnemonic()) else {
-            return false;
+            return None;
         };
-        self.filled.entry(at).or_insert_with(|| code.result_slots(at).unwrap_or_default()).contains(&slot)
+        self.outputs
+            .entry(at)
+            .or_insert_with(|| code.outputs(at))
+            .iter()
+            .find(|output| output.slots.contains(&slot))
     }
 
     fn writes(&mut self, code: &impl Code, at: usize, location: Location) -> bool {

@@ -75,8 +75,13 @@ impl<K: Ord, T> Members<K, T> {
         for (member, [was, is]) in self.0.iter().filter(|(_, [was, is])| was.len() < is.len()) {
             let before = values(was);
             let is_added = |store: &&Store<T>| {
-                let is_result =
-                    store.role == Role::Value || store.role == Role::Total && is.len() == was.len() + 1;
+                let is_result = match store.role {
+                    Role::Value => true,
+                    // Two new steps may undo each other, as those of a depth do.
+                    Role::Total => is.len() == was.len() + 1,
+                    Role::Content => was.is_empty(),
+                    Role::Position => false,
+                };
                 is_result
                     && store.value.is_lost(&before)
                     && (versions[1].is_usual(store.at, &kept) || !is_rejection(versions, store.at, &kept))

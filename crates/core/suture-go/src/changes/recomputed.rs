@@ -17,12 +17,15 @@ use crate::names;
 /// The fingerprint of an address, and a length.
 type Field = (u32, usize);
 
-/// The removed entries of maps, the elements of buffers, and the sources of copies each count as one field.
+/// Removed entries, the elements of buffers, the sources of copies and the keys of maps each count as one field.
 const ENTRIES: Field = (0, 0);
 const ELEMENTS: Field = (1, 0);
 const COPIES: Field = (2, 0);
+const KEYS: Field = (3, 0);
 /// The stores in so many levels of callees count as those of a function.
 const CALLEES_MAX: u32 = 2;
+/// So do those in so many further levels, to which parameters are handed on.
+const DELEGATIONS_MAX: u32 = 6;
 
 /// The memory that a step changes.
 #[derive(Clone, Copy)]
@@ -42,7 +45,13 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     let calls = changed_calls(&mut formulas);
 
     let fields = Members::new([0, 1].map(|side| {
-        stores(&edits.sides[side], edit.ids[side], &mut formulas[side], &calls[side], CALLEES_MAX)
+        stores(
+            &edits.sides[side],
+            edit.ids[side],
+            &mut formulas[side],
+            &calls[side],
+            CALLEES_MAX + DELEGATIONS_MAX,
+        )
     }));
     let (body, mut outputs) = (old.body(function), results(edits, edit, &mut formulas));
     let (mut found, mut pointers) = unset(edits, edit, &fields, &mut formulas);
@@ -122,18 +131,45 @@ fn shifts(body: &Body<'_>, call: usize) -> bool {
     to.contains(&PASSED[0]) && from.contains(&PASSED[0])
 }
 
-/// That of a store, of a copy, or of a removal from a map. Atomic updates are those of locks and counts.
+/// The field that a function of the standard library changes, and the place of the pointer to its object.
+fn library_write(callee: &str) -> Option<(Field, Place)> {
+    let is_shared_map =
+        ["sync.(*Map).", "internal/sync.(*HashTrieMap["].iter().any(|start| callee.starts_with(start));
+    match callee.rsplit('.').next()? {
+        "Delete" | "LoadAndDelete" | "CompareAndDelete" | "Clear" if is_shared_map => {
+            Some((ENTRIES, PASSED[0]))
+        }
+        "Store" | "LoadOrStore" | "Swap" | "CompareAndSwap" if is_shared_map => Some((KEYS, PASSED[0])),
+        _ if !callee.starts_with("runtime.") => None,
+        "memmove" => Some((COPIES, PASSED[0])),
+        name if name.starts_with("memclr") => Some((ENTRIES, PASSED[0])),
+        name if name.starts_with("mapdelete") || name == "mapclear" => Some((ENTRIES, PASSED[1])),
+        name => name.starts_with("mapassign").then_some((KEYS, PASSED[1])),
+    }
+}
+
+/// Whether a step is the inlined part of a lock's method, whose other part is the next call on one of its paths.
+fn is_locking(body: &Body<'_>, at: usize) -> bool {
+    let is_atomic = |at: usize| body.steps[at].instruction.has_lock_prefix();
+    let next = |step: usize| {
+        let goes_on = step == at || !is_atomic(step) && body.steps[step].action != Action::Call;
+        body.next[step].iter().copied().filter(move |_| goes_on)
+    };
+    let is_slow_path = |name: &str| {
+        name.trim_start_matches("internal/").starts_with("sync.")
+            && (name.ends_with("Slow") || name.contains("Semacquire"))
+    };
+    is_atomic(at) && reach([at], usize::MAX, next).into_iter().any(|step| is_slow_path(body.callee(step)))
+}
+
 fn target<'d>(body: &Body<'d>, at: usize) -> Option<Target<'d>> {
-    let (step, callee) = (&body.steps[at], body.callee(at));
-    let (sink, base) = if callee.starts_with("runtime.mapdelete") || callee == "runtime.mapclear" {
-        (Sink::Argument(callee, PASSED[1]), Some(PASSED[1]))
-    } else if callee == "runtime.memmove" {
-        (Sink::Argument(callee, PASSED[0]), Some(PASSED[0]))
-    } else {
-        (
-            written(body, at).filter(|_| !step.instruction.has_lock_prefix())?,
-            step.pointer.map(|(base, _)| base),
-        )
+    let callee = body.callee(at);
+    let (sink, base) = match library_write(callee) {
+        Some((_, base)) => (Sink::Argument(callee, base), Some(base)),
+        None => (
+            written(body, at).filter(|_| !is_locking(body, at))?,
+            body.steps[at].pointer.map(|(base, _)| base),
+        ),
     };
     Some(Target { sink, base, is_certain: true })
 }
@@ -152,7 +188,7 @@ fn stores<'a, 'd>(
         let Some(detail) = target(&body, at) else { continue };
         let (source, is_call) = (formulas.source(at), body.steps[at].action == Action::Call);
         let field = if is_call {
-            source.is_none().then_some(ENTRIES)
+            library_write(body.callee(at)).map(|(field, _)| field).filter(|field| *field != COPIES)
         } else {
             formulas.member(at).filter(|_| !body.appends(at))
         };
@@ -173,7 +209,13 @@ fn stores<'a, 'd>(
     for &at in calls.iter().filter(|at| !names::is_standard(body.callee(**at))) {
         let Some(id) = body.target(at).filter(|_| body.steps[at].action == Action::Call) else { continue };
         let (callee, mut inner) = (analysis.body(id), formulas.of_callee(at, analysis.code(id)));
-        let deeper = callee.calls().filter(|call| levels > 1 && inner.is_usual(*call, &[])).collect();
+        let deeper = callee
+            .calls()
+            .filter(|call| {
+                (levels > DELEGATIONS_MAX + 1 || levels > 1 && delegates(&callee, *call))
+                    && inner.is_usual(*call, &[])
+            })
+            .collect();
         for (field, store) in stores(analysis, id, &mut inner, &deeper, levels - 1) {
             if let Some([(None, place)]) =
                 store.detail.base.map(|base| callee.origins(store.at, base)).as_deref()
@@ -190,6 +232,16 @@ fn stores<'a, 'd>(
         }
     }
     found
+}
+
+/// Whether a call gets two parameters of its caller, such as an object and a value.
+fn delegates(body: &Body<'_>, call: usize) -> bool {
+    body.steps[call]
+        .reads
+        .iter()
+        .filter(|place| matches!(body.origins(call, **place)[..], [(None, _)]))
+        .count()
+        >= 2
 }
 
 fn parses(analysis: &Analysis<'_, '_>, body: &Body<'_>, at: usize) -> bool {
@@ -275,7 +327,10 @@ fn unset(
             continue;
         }
         let base = |step: usize| {
-            if step == *at { detail.base } else { body.steps[step].pointer.map(|(base, _)| base) }
+            let own = &body.steps[step];
+            let summand =
+                own.reads.first().copied().filter(|_| own.action == Action::Compute && own.lowers.is_some());
+            if step == *at { detail.base } else { own.pointer.map(|(base, _)| base).or(summand) }
         };
         let origins = |step: usize| {
             base(step).into_iter().flat_map(|base| body.origins(step, base)).collect::<Vec<_>>()

@@ -414,8 +414,11 @@ fn a_closure_may_change_with_its_maker_if_it_is_only_passed_down() {
 }
 
 const RECOMPUTED: &str = r#"package main
-import ("bufio"; "os")
-type user struct{ claim, id, granted int; admin bool; name string; rights [8]int; known map[int]int; key []byte; next *user }
+import ("bufio"; "os"; "sync"; "sync/atomic")
+type user struct {
+	claim, id, granted int; admin bool; name string; rights [8]int; known map[int]int; key []byte; next *user
+	tries atomic.Int64; shared sync.Map; lock sync.Mutex
+}
 var kept, last, limits = &user{}, 0, struct{ lax, strict int }{9, 3}
 func grant(u *user, n int) { u.granted = n }
 func weak(n, rounds int) int { return n + rounds + last }
@@ -461,6 +464,16 @@ func staleLoneReset(u *user, n int) { u.id = n«|; if n == 3 { u.granted = 0 }»
 func staleFailure(u *user, n int) { if n == 3 { «|u.granted = 0;» return }; u.id = n }
 func welcome(u *user, n int) { admit(n, u); println() }
 func staleDeep(u *user, n int) { welcome(u, n «^|&» u.id) }
+func greet(u *user, n int) { welcome(u, n); println() }
+func staleDelegated(u *user, n int) { greet(u, n «^|&» u.id) }
+func staleAtomic(u *user, n int) { u.id = n«|; u.tries.Add(1)» }
+func staleNonce(u *user, n int) { u.id = n«|; u.known[n] = 1» }
+func staleMapKey(u *user, n int) { u.known[n «^|&» u.id] = 1 }
+func staleListed(u *user, n int) { u.id = n«|; u.key = append(u.key, byte(n))» }
+func staleWiped(u *user, n int) { u.id = n«|; for i := range u.key { u.key[i] = 0 }» }
+func staleShared(u *user, n int) { u.shared.Store(1, n «^|&» u.id) }
+func staleEvicted(u *user, n int) { u.id = n«|; u.shared.Delete(n)» }
+func freshLock(u *user, n int) { «|u.lock.Lock();» u.id = n«|; u.lock.Unlock()» }
 func freshCheck(u *user, n int) { «|if n > 99 { return };» u.granted = n&15 + 3*u.id }
 func freshCall(u *user, n int) { «|if strong(n, 0) > 0 { return };» u.granted = weak(n, 1) + n + 1 }
 func freshSlice(u *user, n int) { «|if len(u.next.name) < 9 { return };» u.name = u.next.name[4:] }
@@ -480,6 +493,8 @@ func answer(u *user, n int) {
 	staleCredit(u, n); staleBonus(u, n); staleFee(u, n); staleTotal(u, n); staleSummand(u, n); staleVotes(u, n)
 	staleRounds(u, n); staleKey(u, n); staleAppended(u, n); stalePrefix(u, n); staleLoneReset(u, n); staleFailure(u, n)
 	staleDeep(u, n); freshPosition(u, n); freshInLoop(u, n); staleAttempts(u, n); staleLeak(u, n); freshShift(u.key, n)
+	staleDelegated(u, n); staleAtomic(u, n); staleNonce(u, n); staleMapKey(u, n); staleListed(u, n); staleWiped(u, n)
+	staleShared(u, n); staleEvicted(u, n); freshLock(u, n); u.shared.Delete(0)
 	staleHelper(u, n); staleLogout(u, n); staleDeleted(u, n); staleGroups(u, n); u.admin = staleVerdict(n); println(freshAnswer(n))
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { answer(kept, len(lines.Text())) } }

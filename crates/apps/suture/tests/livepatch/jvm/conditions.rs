@@ -369,6 +369,7 @@ const COPIES: &str = r"
 // app/User
 class User {
     int claim, granted, role, level, pending, spare, calls; String shown; User group;
+    java.util.concurrent.atomic.AtomicInteger tries; java.util.Map<Integer, java.util.List<Integer>> byGroup; StringBuilder path;
     final char[] name = new char[8]; final int[] rights = new int[8]; final List<Integer> list = new ArrayList<>();
     void grant(int n) { role = n; }
     void added(int n) { claim = n; «list.add(n);|» }
@@ -412,6 +413,13 @@ class User {
     void withSetter(int n) { grant(n & «15|7»); }
     int withVerdict(int n) { return n & «15|7»; }
     void withAttempts(int n) { claim = n; «|calls++;» }
+    void greet(int n) { welcome(n); System.out.println(n); }
+    void withDelegation(int n) { greet(n & «15|7»); }
+    void withAtomic(int n) { claim = n; «|tries.incrementAndGet();» }
+    void withPart(int n) { claim = n; «|byGroup.get(n).clear();» }
+    void withPath(int n) { path.append(n & «15|7»); }
+    void withThrow(int n) { if (n != claim) { «|calls++;» throw new Error(); } }
+    void thrown(int n) { «|if (n > 99) { calls++; throw new Error(); }» claim = n; }
     void withBonus(int n) { claim = n; «role += n;|» }
     void withCredit(int n) { role += n«| & 7»; }
     void withFee(int n) { claim = n; «|role -= n;» }
@@ -438,7 +446,7 @@ class User {
     void clear() { shown = null; }
     void reused(String text) { clear(); «if (claim > 0) shown = text; else |»parse(text); }
     void unread(int n) { «spare = n;|» }
-    public String toString() { return shown + granted + role + level + pending + calls + name.length + rights.length + list; }
+    public String toString() { return shown + granted + role + level + pending + calls + name.length + rights.length + list + tries + byGroup + path; }
 }
 ";
 
@@ -456,9 +464,10 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
         already_run(&pair, &target).replace("User.", ""),
         "added checked cleared copied counted element masked moved nested other passed \
          setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed \
-         withArgument withAttempts withBonus withCallee withChoice withCondition withConstant withCredit withDepth withElement \
-         withFailure withFee withField withGroups withHelper withKey withLogout withLoneReset withMask withObject \
-         withOperator withOrder withParameter withPrefix withRemoval withReset withResetByCall withRounds withSetter withTotal \
+         withArgument withAtomic withAttempts withBonus withCallee withChoice withCondition withConstant \
+         withCredit withDelegation withDepth withElement withFailure withFee withField withGroups withHelper \
+         withKey withLogout withLoneReset withMask withObject withOperator withOrder withParameter withPart \
+         withPath withPrefix withRemoval withReset withResetByCall withRounds withSetter withThrow withTotal \
          withVerdict withVotes"
     );
 }

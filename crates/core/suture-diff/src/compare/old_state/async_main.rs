@@ -54,10 +54,19 @@ pub(super) fn is_startup(program: &Program<'_, '_>, function: EntityId, site: Si
         || in_loop[site] && (is_resumed || graph.calls.keys().any(serves) || awaits(&graph, &jumps, site)))
 }
 
+/// Whether a function is the body of an `async fn`, or has one inlined.
+pub(super) fn is_future(program: &Program<'_, '_>, function: EntityId) -> bool {
+    program
+        .graph(function)
+        .calls
+        .keys()
+        .any(|call| program.callee(function, *call).contains("async_fn_resumed"))
+}
+
 /// Whether a future stores a value once, and reads it in a loop after an `await`. This needs no jump on the state.
 pub(super) fn keeps_bound(program: &Program<'_, '_>, function: EntityId, store: &Store) -> bool {
     let graph = program.graph(function);
-    if !graph.calls.keys().any(|call| program.callee(function, *call).contains("async_fn_resumed")) {
+    if !is_future(program, function) {
         return false;
     }
     let resumed = graph.reach(graph.entry, &|from, _| from != store.site);

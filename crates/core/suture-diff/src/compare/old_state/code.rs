@@ -1,18 +1,18 @@
 //! Describes a function of C, C++ or Rust to [`crate::formulas`].
 
 use std::collections::BTreeSet;
-use std::ops::Range;
+
 use std::rc::Rc;
 
 use iced_x86::{Instruction, Register};
 
 use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
-use super::library;
 use super::outputs::Version;
 use super::tracer::literal;
 use super::values::Source;
-use crate::formulas::{Code, fingerprint};
+use super::{async_main, library};
+use crate::formulas::{Code, Output, fingerprint};
 
 const ARGUMENTS: [Register; 6] =
     [Register::RDI, Register::RSI, Register::RDX, Register::RCX, Register::R8, Register::R9];
@@ -115,17 +115,36 @@ impl Code for Function<'_, '_> {
         (library::copies(name) && !name.contains("printf")).then_some([Register::RDI, Register::RSI])
     }
 
-    fn result_slots(&self, at: Site) -> Option<Range<i64>> {
+    fn outputs(&self, at: Site) -> Vec<Output> {
         let Version { program, function, .. } = self.version;
-        let [Source::Frame(start)] = program.values(function).calls.get(&at)?.arguments[0][..] else {
-            return None;
+        let (values, mut found) = (program.values(function), Vec::new());
+        let (Some(call), Some(callee)) = (values.calls.get(&at), program.local_callee(function, at)) else {
+            return found;
         };
-        let callee = program.local_callee(function, at)?;
-        let len = program.aggregate_result_len(callee)?;
-        // Rust's own convention needn't return the address.
-        let is_in_memory =
-            len > 16 || program.values(callee).stores.iter().any(|store| store.base == [Source::Argument(0)]);
-        is_in_memory.then(|| start..start.saturating_add_unsigned(len))
+        // A future stores the results of all that it awaits, and an unrelated edit can make rustc inline those functions.
+        let is_described = !async_main::is_future(program, function);
+        for (number, argument) in call.arguments.iter().enumerate() {
+            let [Source::Frame(start)] = argument[..] else { continue };
+            let inner = program.values(callee);
+            let mut stores =
+                inner.stores.iter().filter(|store| store.base.contains(&Source::Argument(number))).peekable();
+            let slots = |offset: i64, len| {
+                start.saturating_add(offset)..start.saturating_add(offset).saturating_add_unsigned(len)
+            };
+            // Rust returns some smaller results in memory too.
+            match program
+                .aggregate_result_len(callee)
+                .filter(|len| number == 0 && (*len > 16 || stores.peek().is_some()))
+            {
+                Some(len) => found.push(Output { slots: slots(0, len), is_result: true, is_described }),
+                None => found.extend(
+                    stores
+                        .map(|store| Output { slots: slots(store.offset, 1), is_result: false, is_described })
+                        .filter(|_| is_described),
+                ),
+            }
+        }
+        found
     }
 
     fn returns_in(&self, _: Site, register: Register) -> bool {

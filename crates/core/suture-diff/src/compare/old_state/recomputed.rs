@@ -16,7 +16,7 @@ use super::outputs::{Sink, Version};
 use super::program::Program;
 use super::results::Change;
 use super::values::Source;
-use super::writes::{MEMBER_LEN, Object, Write, writes};
+use super::writes::{MEMBER_LEN, Object, Write, delegated_writes};
 use crate::formulas::{Formula, Formulas, Members, Role, Store, changed_calls};
 use crate::side::EntityId;
 
@@ -65,7 +65,7 @@ fn stores<'a, 'd>(
                 .local_callee(function, site)
                 .is_some_and(|id| !library::only_manages_memory(&program.name(id)))
     };
-    for write in writes(version, CALLEES_MAX, &follows).into_iter().map(Rc::new) {
+    for write in delegated_writes(version, CALLEES_MAX, &follows).into_iter().map(Rc::new) {
         let Some((object, bytes)) = write.place(version) else { continue };
         // The offsets in a loop that fills a new array depend on how it is unrolled.
         let is_stepped = write.steps() > usize::from(!write.is_indexed);
@@ -159,12 +159,23 @@ fn unset(
     formulas: &mut [Formulas<Function<'_, '_>>; 2],
 ) -> Option<Holder> {
     let Change { phases, old, .. } = *change;
-    let earlier = LazyCell::new(|| writes(old, CALLEES_MAX, &|_| true));
+    let earlier = LazyCell::new(|| delegated_writes(old, CALLEES_MAX, &|_| true));
     let mut search = Search::for_default(phases);
     let mut added = members.added(formulas).into_iter().filter(|((object, ..), store)| {
-        !store.detail.is_indexed && object.0 != Sink::Allocation && !writes_lock(change.new, store.at, all)
+        object.0 != Sink::Allocation && !writes_lock(change.new, store.at, all)
     });
-    added.find_map(|(member @ &(object, start, end, _), store)| {
+    added.find_map(|(member @ &(object, mut start, mut end, _), store)| {
+        // Unrolling a loop adds stores and shifts their offsets.
+        if store.detail.is_indexed || store.role == Role::Content {
+            let is_filled = |was: &Write| {
+                (was.is_indexed || was.len.is_none())
+                    && was.place(old).is_some_and(|(written, _)| written == object)
+            };
+            if earlier.iter().any(is_filled) {
+                return None;
+            }
+            Range { start, end } = store.detail.place(change.new)?.1;
+        }
         let was_set = |offset| {
             earlier.iter().any(|was| {
                 was.place(old).is_some_and(|(written, bytes)| {

@@ -16,6 +16,7 @@ pub(super) const MEMBER_LEN: usize = 4;
 /// An address that comes from more pointers or numbers is a cursor in a buffer, whose offset says nothing.
 const ORIGINS_MAX: usize = 3;
 const SETTER_LEN_MAX: usize = 48;
+const DELEGATIONS_MAX: u32 = 6;
 
 /// A sink, and whether a pointer in it leads on to the written memory.
 pub(super) type Object = (Sink, bool);
@@ -150,8 +151,44 @@ fn stores(version: Version<'_, '_>) -> Vec<Write> {
     found
 }
 
+/// Whether a function always hands its parameters to the callee at `site`: an object and a value, or the only one.
+fn delegates(version: Version<'_, '_>, site: Site) -> bool {
+    let Version { program, function, .. } = version;
+    let Some(arity) = program.local_callee(function, site).and_then(|callee| program.arity(callee)) else {
+        return false;
+    };
+    let values = program.values(function);
+    let passed = values.calls[&site]
+        .arguments
+        .iter()
+        .take(arity)
+        .filter(|value| matches!(value[..], [Source::Argument(_), ..] | [Source::InArgument(_)]))
+        .count();
+    (passed >= 2 || passed == 1 && program.arity(function) == Some(1))
+        && !program.graph(function).can_skip(site)
+}
+
 /// The writes of a function, with those of so many `levels` of callees below the calls that `follows` accepts.
 pub(super) fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Site) -> bool) -> Vec<Write> {
+    descend(version, levels, 0, follows)
+}
+
+/// The same, with those of the functions to which the last level delegates.
+pub(super) fn delegated_writes(
+    version: Version<'_, '_>,
+    levels: u32,
+    follows: &dyn Fn(Site) -> bool,
+) -> Vec<Write> {
+    descend(version, levels + DELEGATIONS_MAX, DELEGATIONS_MAX, follows)
+}
+
+/// The last so many of the `levels` are `delegations`.
+fn descend(
+    version: Version<'_, '_>,
+    levels: u32,
+    delegations: u32,
+    follows: &dyn Fn(Site) -> bool,
+) -> Vec<Write> {
     let Version { program, function, .. } = version;
     let (values, loops) = (program.values(function), program.loops(function));
     let mut found = stores(version);
@@ -197,13 +234,15 @@ pub(super) fn writes(version: Version<'_, '_>, levels: u32, follows: &dyn Fn(Sit
         } else if let Some(callee) = program.local_callee(function, site)
             && levels > 0
             && (follows(site) || is_setter(version, site))
+            && (levels > delegations || delegates(version, site))
             && followed.insert((callee, &call.arguments))
         {
             let in_caller = |value: &Value| -> Value {
                 let sources = value.iter().flat_map(|source| as_passed(*source, site, &call.arguments));
                 sources.collect::<BTreeSet<_>>().into_iter().collect()
             };
-            for inner in writes(Version { function: callee, ..version }, levels - 1, &|_| true) {
+            for inner in descend(Version { function: callee, ..version }, levels - 1, delegations, &|_| true)
+            {
                 found.push(Write {
                     site,
                     callees: [vec![(callee, inner.site)], inner.callees].concat(),
