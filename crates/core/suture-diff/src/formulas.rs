@@ -58,6 +58,10 @@ pub trait Code {
     fn copied(&self, at: usize) -> Option<[Register; 2]>;
     /// Whether a call leaves a result in a register.
     fn returns_in(&self, at: usize, register: Register) -> bool;
+    /// The slots that it passes by reference.
+    fn referenced(&self, _at: usize) -> Vec<i64> {
+        Vec::new()
+    }
     /// The parts of the frame that a call writes.
     fn outputs(&self, _at: usize) -> Vec<Output> {
         Vec::new()
@@ -309,8 +313,11 @@ impl<C: Code> Formulas<C> {
             | M::Movdqu
             | M::Xchg => return self.operand(at, 1),
             _ if instruction.flow_control() != FlowControl::Next => {
-                let arguments: Vec<_> =
+                let mut arguments: Vec<_> =
                     self.code.arguments(at).into_iter().map(|register| self.held(at, register)).collect();
+                arguments.extend(
+                    self.code.referenced(at).into_iter().map(|slot| self.read(at, Location::Slot(slot))),
+                );
                 // The layout of the frame differs between builds.
                 let register = matches!(location, Location::Register(_)).then_some(location);
                 fingerprint((self.code.symbol(at), arguments, register))

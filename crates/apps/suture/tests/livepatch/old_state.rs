@@ -54,6 +54,14 @@ fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
 }
 
 #[test]
+fn the_old_contents_of_containers_stay_in_live_objects() {
+    for compiler in ["g++ -O0", "g++ -O2", "clang++ -std=c++17 -O2"] {
+        lists_the_stale(&Pair::build("cpp/containers.cpp", compiler), 7);
+    }
+    lists_the_stale(&Pair::build_rust("rust/containers.rs", "-O -C codegen-units=1"), 4);
+}
+
+#[test]
 fn results_that_stay_in_use_are_found_in_cpp_programs() {
     lists_the_stale(&Pair::build("cpp/old_state.cpp", "g++ -O2"), 8);
 }

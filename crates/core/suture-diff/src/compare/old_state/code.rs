@@ -115,12 +115,35 @@ impl Code for Function<'_, '_> {
         (library::copies(name) && !name.contains("printf")).then_some([Register::RDI, Register::RSI])
     }
 
+    fn referenced(&self, at: Site) -> Vec<i64> {
+        let Version { program, function, .. } = self.version;
+        let (values, name) = (program.values(function), program.callee(function, at));
+        let Some(call) =
+            values.calls.get(&at).filter(|_| library::changes_container(name) || library::constructs(name))
+        else {
+            return Vec::new();
+        };
+        let arity = program.local_callee(function, at).and_then(|callee| program.arity(callee)).unwrap_or(2);
+        let passed = call.arguments.iter().skip(program.receiver(function, at)).take(arity).skip(1);
+        passed
+            .filter_map(|value| if let [Source::Frame(slot)] = value[..] { Some(slot) } else { None })
+            .collect()
+    }
+
     fn outputs(&self, at: Site) -> Vec<Output> {
         let Version { program, function, .. } = self.version;
         let (values, mut found) = (program.values(function), Vec::new());
-        let (Some(call), Some(callee)) = (values.calls.get(&at), program.local_callee(function, at)) else {
-            return found;
-        };
+        let Some(call) = values.calls.get(&at) else { return found };
+        if let [Source::Frame(start)] = call.arguments[0][..]
+            && library::constructs(program.callee(function, at))
+        {
+            return vec![Output {
+                slots: start..start.saturating_add(1),
+                is_result: true,
+                is_described: true,
+            }];
+        }
+        let Some(callee) = program.local_callee(function, at) else { return found };
         // A future stores the results of all that it awaits, and an unrelated edit can make rustc inline those functions.
         let is_described = !async_main::is_future(program, function);
         for (number, argument) in call.arguments.iter().enumerate() {

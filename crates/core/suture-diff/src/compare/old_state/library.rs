@@ -115,6 +115,27 @@ pub(super) fn inserts(name: &str) -> bool {
     has_any(&["6insert", "_M_insert", "_M_realloc_insert", "emplace", "push_back", "4push"], name)
 }
 
+/// Whether it changes the container, smart pointer or atomic variable that it is a method of.
+pub(super) fn changes_container(name: &str) -> bool {
+    let is_cpp = name.starts_with("_ZNSt")
+        && (has_any(&["5eraseE", "5clearE", "5resetE", "6appendE", "8pop_backE", "9pop_frontE"], name)
+            || has_any(&["St3map", "St13unordered_map"], name) && name.contains("EixE")
+            || name.contains("atomic")
+                && has_any(&["EppE", "EmmE", "EpLE", "EmIE", "EaSE", "fetch_", "5storeE"], name));
+    let is_rust = has_any(&["9hashbrown", "11collections", "5alloc3vec"], name)
+        && has_any(
+            &["6remove", "remove_entry", "5clear", "6retain", "5entry", "rustc_entry", "8truncate"],
+            name,
+        );
+    is_cpp || is_rust || inserts(name) || assigns_string(name)
+}
+
+/// Whether it makes an object of C++'s library where its first argument points.
+pub(super) fn constructs(name: &str) -> bool {
+    name.starts_with("_ZNSt") && has_any(&["EC1", "EC2"], name)
+        || name.starts_with("_ZNKSt") && name.contains("6substrE")
+}
+
 /// How many of its first arguments are settings, if it changes a setting of the process, a socket or a TLS context.
 pub(super) fn configures(name: &str) -> Option<usize> {
     const ARITIES: [(&str, usize); 3] = [

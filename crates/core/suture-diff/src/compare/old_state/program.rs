@@ -217,6 +217,12 @@ impl<'a, 'd> Program<'a, 'd> {
             && self.values(function).returned.contains(&Source::Argument(0))
     }
 
+    /// The number of the argument with the object of a method, which follows the room for a large result.
+    pub(super) fn receiver(&self, function: EntityId, site: Site) -> usize {
+        let len = self.local_callee(function, site).and_then(|callee| self.aggregate_result_len(callee));
+        len.is_some_and(|len| len > 16).into()
+    }
+
     pub(super) fn aggregate_result_len(&self, function: EntityId) -> Option<u64> {
         let debug = self.debug?;
         let signature = debug.signature_at(self.side.entity(function).address).ok()??;

@@ -69,7 +69,7 @@ fn stores<'a, 'd>(
         let Some((object, bytes)) = write.place(version) else { continue };
         // The offsets in a loop that fills a new array depend on how it is unrolled.
         let is_stepped = write.steps() > usize::from(!write.is_indexed);
-        if is_stepped && object.0 == Sink::Allocation
+        if is_stepped && object.0 == Sink::Allocation && !write.sets_entry()
             || write.callees.iter().any(|(id, site)| is_side_effect(program, *id, *site))
         {
             continue;
@@ -102,6 +102,9 @@ fn described(
     formulas: &mut Formulas<Function<'_, '_>>,
     at: Site,
 ) -> Vec<(Range<i64>, Formula, Role)> {
+    if write.changes_container() {
+        return vec![(bytes, formulas.written(at), Role::Value)];
+    }
     let is_stored = write.len.is_some() || write.value == [Source::Number(0)];
     let source = formulas.source(at).filter(|_| !is_stored);
     if write.len == Some(1) && write.is_indexed || source.is_some() {
@@ -111,7 +114,7 @@ fn described(
     }
     let role = match write.len {
         _ if !is_stored => return Vec::new(),
-        _ if !write.is_lasting() => Role::Position,
+        _ if !write.is_lasting() && !write.sets_entry() => Role::Position,
         None | Some(9..) if write.is_indexed => Role::Position,
         _ if write.is_sum => formulas.role_of_sum(at),
         _ => Role::Value,
@@ -165,8 +168,8 @@ fn unset(
         object.0 != Sink::Allocation && !writes_lock(change.new, store.at, all)
     });
     added.find_map(|(member @ &(object, mut start, mut end, _), store)| {
-        // Unrolling a loop adds stores and shifts their offsets.
-        if store.detail.is_indexed || store.role == Role::Content {
+        if !store.detail.changes_container() && (store.detail.is_indexed || store.role == Role::Content) {
+            // Unrolling a loop adds stores and shifts their offsets.
             let is_filled = |was: &Write| {
                 (was.is_indexed || was.len.is_none())
                     && was.place(old).is_some_and(|(written, _)| written == object)
@@ -177,11 +180,15 @@ fn unset(
             Range { start, end } = store.detail.place(change.new)?.1;
         }
         let was_set = |offset| {
-            earlier.iter().any(|was| {
-                was.place(old).is_some_and(|(written, bytes)| {
-                    written == object && bytes.start <= offset && (offset < bytes.end || was.len.is_none())
-                })
-            })
+            earlier.iter().filter(|was| was.changes_container() || !store.detail.changes_container()).any(
+                |was| {
+                    was.place(old).is_some_and(|(written, bytes)| {
+                        written == object
+                            && bytes.start <= offset
+                            && (offset < bytes.end || was.len.is_none() && !was.changes_container())
+                    })
+                },
+            )
         };
         let offset =
             (start..end).step_by(MEMBER_LEN).find(|offset| members.was_set(member) || !was_set(*offset))?;

@@ -48,10 +48,25 @@ pub(super) enum Kind {
     Flags(Option<u64>),
     /// A library function copies or prints these arguments.
     Text(Vec<Value>),
+    /// A method of a container changes it.
+    Container,
     Other,
 }
 
 impl Write {
+    pub(super) fn changes_container(&self) -> bool {
+        matches!(self.kind, Kind::Container)
+    }
+
+    /// Whether it puts a word made of parameters into one of several objects, as the inlined code of a map does.
+    pub(super) fn sets_entry(&self) -> bool {
+        self.callees.is_empty()
+            && !self.is_sum
+            && matches!(self.len, Some(4 | 8))
+            && pointers(&self.base) > 1
+            && matches!(self.value.first(), Some(Source::Argument(_)))
+    }
+
     /// How many numbers are added to its pointer.
     pub(super) fn steps(&self) -> usize {
         self.base.iter().filter(|source| matches!(source, Source::Number(_))).count()
@@ -195,11 +210,7 @@ fn descend(
     let mut followed = BTreeSet::new();
     for (&site, call) in &values.calls {
         let name = program.callee(function, site);
-        if library::wipes(name)
-            || library::copies(name)
-            || library::inserts(name)
-            || library::assigns_string(name)
-        {
+        if library::wipes(name) || library::copies(name) || library::changes_container(name) {
             let (value, kind) = if library::wipes(name) {
                 (vec![Source::Number(0)], Kind::Other)
             } else if library::copies(name) {
@@ -215,10 +226,12 @@ fn descend(
                 let parts: Vec<Value> =
                     parts.into_iter().map(|part| part.into_iter().map(read).collect()).collect();
                 (parts.concat(), Kind::Text(parts))
+            } else if library::inserts(name) || library::assigns_string(name) {
+                (call.arguments[1..4].concat(), Kind::Container)
             } else {
-                (call.arguments[1..4].concat(), Kind::Other)
+                (Vec::new(), Kind::Container)
             };
-            let base = call.arguments[0].clone();
+            let base = call.arguments[program.receiver(function, site)].clone();
             found.push(Write {
                 callees: Vec::new(),
                 site,
