@@ -40,7 +40,7 @@ fn a_result_that_is_still_computed_but_no_longer_stored_stays_in_use() {
 #[test]
 fn a_copy_that_the_fix_drops_stays_in_live_objects() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
-        lists_the_stale(&Pair::build("c/dropped_copy.c", compiler), 31);
+        lists_the_stale(&Pair::build("c/dropped_copy.c", compiler), 32);
     }
     lists_the_stale(&Pair::build("cpp/dropped_copy.cpp", "g++ -O2"), 5);
     lists_the_stale(&Pair::build_rust("rust/dropped_copy.rs", "-O -C codegen-units=1"), 5);

@@ -63,7 +63,7 @@ fn first_patches_a_governed_release_and_a_fleet() {
     let greeting = "hello, fixed, still counting: ";
     for (log, fixed) in [
         ("greet.log", greeting),
-        ("twice.log", greeting),
+        ("twice.log", "hello again, fixed, still counting: "),
         ("governed.log", greeting),
         ("govern/greet-1/output", greeting),
         ("govern/greet-2/output", greeting),

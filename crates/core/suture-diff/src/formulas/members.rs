@@ -71,7 +71,6 @@ impl<K: Ord, T> Members<K, T> {
         let kept = self.0.values().filter(|[was, is]| was.len() == is.len()).flat_map(|[_, is]| is);
         let kept: Vec<_> = kept.map(|store| store.at).collect();
         let mut found = Vec::new();
-
         for (member, [was, is]) in self.0.iter().filter(|(_, [was, is])| was.len() < is.len()) {
             let before = values(was);
             let is_added = |store: &&Store<T>| {
@@ -88,7 +87,6 @@ impl<K: Ord, T> Members<K, T> {
             };
             found.extend(is.iter().filter(is_added).map(|store| (member, store)));
         }
-
         found
     }
 

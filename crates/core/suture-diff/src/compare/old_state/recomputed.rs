@@ -18,6 +18,7 @@ use super::results::Change;
 use super::values::Source;
 use super::writes::{MEMBER_LEN, Object, Write, delegated_writes};
 use crate::formulas::{Formula, Formulas, Members, Role, Store, changed_calls};
+use crate::names;
 use crate::side::EntityId;
 
 /// The stores in so many levels of callees count as those of a function.
@@ -38,12 +39,16 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
     let calls = changed_calls(&mut formulas);
     let mut members =
         Members::new([0, 1].map(|side| stores(versions[side], &mut formulas[side], &calls[side])));
-    if old.program.has_own_convention(old.function) {
-        members.drop_moved_sums(|was, is| {
-            [was, is].iter().all(|((sink, _), ..)| matches!(sink, Sink::Argument(_)))
+    // The way to a thread-local variable depends on how many of them a function uses.
+    let is_thread_local = |(.., makers): &Member| makers.contains("__tls_get_addr");
+    let is_passed = |((sink, _), ..): &Member| matches!(sink, Sink::Argument(_));
+    members.drop_moved_sums(|was, is| {
+        is_thread_local(was) && is_thread_local(is)
+            || is_passed(was)
+                && is_passed(is)
                 && (was.1, was.2) == (is.1, is.2)
-        });
-    }
+                && old.program.has_own_convention(old.function)
+    });
     replaced(change, all, &members).or_else(|| unset(change, all, &members, &mut formulas)).or_else(|| {
         let [before, after] = [0, 1].map(|side| returned(versions[side], &mut formulas[side]));
         before.iter().find(|was| was.is_lost(&after))?;
@@ -67,10 +72,12 @@ fn stores<'a, 'd>(
     };
     for write in delegated_writes(version, CALLEES_MAX, &follows).into_iter().map(Rc::new) {
         let Some((object, bytes)) = write.place(version) else { continue };
+        // A helper that gives a reference back may free the object instead.
+        let may_undo = write.is_sum && write.callees.len() == 1 && !write.is_lasting();
         // The offsets in a loop that fills a new array depend on how it is unrolled.
         let is_stepped = write.steps() > usize::from(!write.is_indexed);
         if is_stepped && object.0 == Sink::Allocation && !write.sets_entry()
-            || write.callees.iter().any(|(id, site)| is_side_effect(program, *id, *site))
+            || !may_undo && write.callees.iter().any(|(id, site)| is_side_effect(program, *id, *site))
         {
             continue;
         }
@@ -141,7 +148,20 @@ fn replaced(
                 search.behind(old.function, store.at, (&store.detail.base, offset), Product::Object, 0)
             };
 
+            // Such as a formatted answer, which a callee has made in the frame.
+            let is_handed_back = || {
+                names::is_rust(old.program.side.entity(old.function).name)
+                    && sink == Sink::Argument(0)
+                    && old.program.aggregate_result_len(old.function).is_some_and(|len| len > 16)
+                    && store.detail.value.iter().any(|source| matches!(source, Source::Slot(_)))
+            };
             match behind(Search::for_default(phases)) {
+                Some(Holder::Unknown) if is_handed_back() => Search::for_default(phases).of_exit(
+                    old.function,
+                    Exit::Argument(0, offset),
+                    Product::Setting,
+                    0,
+                ),
                 Some(Holder::Unknown) if may_be_error(old, sink, store.at) => behind(Search::new(phases)),
                 found => unless_returned(change, (sink, offset), found),
             }
