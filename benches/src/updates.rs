@@ -146,10 +146,12 @@ impl Trial<'_> {
             Err(_) if self.update.crashes => return Ok("not tried: it crashes without a patch".to_owned()),
             started => started?,
         };
+        let mut has_old_code = false;
         for (verb, expected) in [("apply", &after), ("revert", &before), ("apply", &after)] {
             let mut command = self.suture();
             let output = command.args([verb, "fix.delta", "--pid", &daemon.pid().to_string()]).output()?;
-            if !output.status.success() {
+            has_old_code = verb == "apply" && output.status.code() == Some(6);
+            if !output.status.success() && !has_old_code {
                 return Err(format!(
                     "{verb}: {}",
                     String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
@@ -164,7 +166,8 @@ impl Trial<'_> {
                 );
             }
         }
-        Ok(if before == after { "live; the probe shows no fix" } else { "live" }.to_owned())
+        let cure = if before == after { "; the probe shows no fix" } else { "" };
+        Ok(format!("live{cure}{}", if has_old_code { "; not protected" } else { "" }))
     }
 
     fn try_nothing(&self) -> Result<String, Failure> {

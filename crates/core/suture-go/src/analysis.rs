@@ -12,6 +12,7 @@ mod lifetime;
 mod loans;
 mod outputs;
 mod passing;
+mod roots;
 mod startup;
 mod test_hooks;
 

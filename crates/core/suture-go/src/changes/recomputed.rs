@@ -326,24 +326,11 @@ fn unset(
         if !detail.is_certain || !fields.was_set(field) && was_set(detail.sink) {
             continue;
         }
-        let base = |step: usize| {
-            let own = &body.steps[step];
-            let summand =
-                own.reads.first().copied().filter(|_| own.action == Action::Compute && own.lowers.is_some());
-            if step == *at { detail.base } else { own.pointer.map(|(base, _)| base).or(summand) }
-        };
-        let origins = |step: usize| {
-            base(step).into_iter().flat_map(|base| body.origins(step, base)).collect::<Vec<_>>()
-        };
-        for step in
-            reach([*at], usize::MAX, |step| origins(step).into_iter().filter_map(|(origin, _)| origin))
-        {
-            parameters.extend(
-                origins(step).into_iter().filter(|(origin, _)| origin.is_none()).map(|(_, place)| (0, place)),
-            );
-            let variable = body.target(step).filter(|id| new.is_variable(*id));
-            variables.extend(variable.and_then(|id| edits.pairs.old_of(id)).map(Keeper::Variable));
+        let mut roots = BTreeSet::from_iter(body.target(*at).filter(|id| new.is_variable(*id)));
+        if let Some(base) = detail.base {
+            parameters.extend(new.roots(after, (*at, base), &mut roots).into_iter().map(|place| (0, place)));
         }
+        variables.extend(roots.into_iter().filter_map(|id| edits.pairs.old_of(id)).map(Keeper::Variable));
     }
     (variables, parameters)
 }

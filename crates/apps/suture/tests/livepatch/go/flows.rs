@@ -473,6 +473,9 @@ func staleListed(u *user, n int) { u.id = n«|; u.key = append(u.key, byte(n))»
 func staleWiped(u *user, n int) { u.id = n«|; for i := range u.key { u.key[i] = 0 }» }
 func staleShared(u *user, n int) { u.shared.Store(1, n «^|&» u.id) }
 func staleEvicted(u *user, n int) { u.id = n«|; u.shared.Delete(n)» }
+var users = map[int]*user{1: kept}
+func session(n int) *user { return users[n] }
+func staleFound(n int) { u := session(n); u.id = n«|; u.granted = 0» }
 func freshLock(u *user, n int) { «|u.lock.Lock();» u.id = n«|; u.lock.Unlock()» }
 func freshCheck(u *user, n int) { «|if n > 99 { return };» u.granted = n&15 + 3*u.id }
 func freshCall(u *user, n int) { «|if strong(n, 0) > 0 { return };» u.granted = weak(n, 1) + n + 1 }
@@ -494,7 +497,7 @@ func answer(u *user, n int) {
 	staleRounds(u, n); staleKey(u, n); staleAppended(u, n); stalePrefix(u, n); staleLoneReset(u, n); staleFailure(u, n)
 	staleDeep(u, n); freshPosition(u, n); freshInLoop(u, n); staleAttempts(u, n); staleLeak(u, n); freshShift(u.key, n)
 	staleDelegated(u, n); staleAtomic(u, n); staleNonce(u, n); staleMapKey(u, n); staleListed(u, n); staleWiped(u, n)
-	staleShared(u, n); staleEvicted(u, n); freshLock(u, n); u.shared.Delete(0)
+	staleShared(u, n); staleEvicted(u, n); staleFound(n); freshLock(u, n); u.shared.Delete(0)
 	staleHelper(u, n); staleLogout(u, n); staleDeleted(u, n); staleGroups(u, n); u.admin = staleVerdict(n); println(freshAnswer(n))
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { answer(kept, len(lines.Text())) } }

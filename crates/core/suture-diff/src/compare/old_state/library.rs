@@ -130,6 +130,11 @@ pub(super) fn changes_container(name: &str) -> bool {
     is_cpp || is_rust || inserts(name) || assigns_string(name)
 }
 
+/// Whether its name says that it returns an element of a table.
+pub(super) fn looks_up(name: &str) -> bool {
+    has_any(&["find", "Find", "lookup", "Lookup", "search", "get_mut"], name)
+}
+
 /// Whether it makes an object of C++'s library where its first argument points.
 pub(super) fn constructs(name: &str) -> bool {
     name.starts_with("_ZNSt") && has_any(&["EC1", "EC2"], name)

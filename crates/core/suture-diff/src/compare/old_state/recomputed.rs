@@ -175,6 +175,20 @@ fn may_be_error(version: Version<'_, '_>, sink: Sink, at: Site) -> bool {
         && version.may_write_error(at)
 }
 
+/// Whether a write goes to an object that a callee has found, such as a session in a table.
+fn is_looked_up(version: Version<'_, '_>, write: &Write) -> bool {
+    let Version { program, function, .. } = version;
+    let is_table = |source: &Source| matches!(source, Source::Address((id, _)) if program.is_variable(*id));
+    let looks_up = |site: Site| {
+        program.may_look_up(function, site)
+            || library::looks_up(program.callee(function, site))
+            || program
+                .local_callee(function, site)
+                .is_some_and(|id| program.values(id).returned.iter().any(is_table))
+    };
+    write.base.iter().any(|source| matches!(*source, Source::Result(site) | Source::InResult(site) if site != write.site && looks_up(site)))
+}
+
 fn unset(
     change: &Change<'_, '_>,
     all: &[Change<'_, '_>],
@@ -185,10 +199,13 @@ fn unset(
     let earlier = LazyCell::new(|| delegated_writes(old, CALLEES_MAX, &|_| true));
     let mut search = Search::for_default(phases);
     let mut added = members.added(formulas).into_iter().filter(|((object, ..), store)| {
-        object.0 != Sink::Allocation && !writes_lock(change.new, store.at, all)
+        (object.0 != Sink::Allocation || is_looked_up(change.new, &store.detail))
+            && !writes_lock(change.new, store.at, all)
     });
     added.find_map(|(member @ &(object, mut start, mut end, _), store)| {
-        if !store.detail.changes_container() && (store.detail.is_indexed || store.role == Role::Content) {
+        let is_stepped =
+            store.detail.is_indexed && store.detail.steps() > 0 && !store.detail.changes_container();
+        if is_stepped || store.role == Role::Content {
             // Unrolling a loop adds stores and shifts their offsets.
             let is_filled = |was: &Write| {
                 (was.is_indexed || was.len.is_none())
@@ -228,7 +245,8 @@ fn unset(
                 }
             }
             Sink::Variable((id, _)) => Some(Holder::Variable(id)),
-            Sink::Allocation | Sink::Result => None,
+            Sink::Allocation => Some(Holder::Unknown),
+            Sink::Result => None,
         }
     })
 }
