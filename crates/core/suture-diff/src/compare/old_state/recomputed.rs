@@ -11,12 +11,12 @@ use super::balances::writes_lock;
 use super::code::Function;
 use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search};
-use super::library;
 use super::outputs::{Sink, Version};
 use super::program::Program;
 use super::results::Change;
 use super::values::Source;
 use super::writes::{MEMBER_LEN, Object, Write, delegated_writes};
+use super::{async_main, library};
 use crate::formulas::{Formula, Formulas, Members, Role, Store, changed_calls};
 use crate::names;
 use crate::side::EntityId;
@@ -203,10 +203,11 @@ fn unset(
             && !writes_lock(change.new, store.at, all)
     });
     added.find_map(|(member @ &(object, mut start, mut end, _), store)| {
-        let is_stepped =
-            store.detail.is_indexed && store.detail.steps() > 0 && !store.detail.changes_container();
+        let is_stepped = store.detail.is_indexed
+            && (store.detail.steps() > 0 || async_main::is_future(old.program, old.function))
+            && !store.detail.changes_container();
         if is_stepped || store.role == Role::Content {
-            // Unrolling a loop adds stores and shifts their offsets.
+            // Unrolling a loop adds stores and shifts their offsets. So does inlining in the loop of a future.
             let is_filled = |was: &Write| {
                 (was.is_indexed || was.len.is_none())
                     && was.place(old).is_some_and(|(written, _)| written == object)
