@@ -68,7 +68,9 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         on_old_objects.map(|(place, callee)| (*callee, arguments(program, &flow, *place, None), 1)).collect();
     let mut followed = BTreeSet::new();
     while let Some((callee, passed, depth)) = open.pop() {
-        followed.insert(callee);
+        if !followed.insert(callee) && depth >= CALLEES_MAX {
+            continue;
+        }
         let is_short = is_short(program, Side::Old, callee);
         if (is_short || !still_called.contains(&(callee, Some(passed.clone()))))
             && let Some(setter) = program.flow(Side::Old, callee)

@@ -26,6 +26,8 @@ const KEYS: Field = (3, 0);
 const CALLEES_MAX: u32 = 2;
 /// So do those in so many further levels, to which parameters are handed on.
 const DELEGATIONS_MAX: u32 = 6;
+/// So many calls of each such level are followed, which bounds the time.
+const DELEGATES_MAX: usize = 2;
 
 /// The memory that a step changes.
 #[derive(Clone, Copy)]
@@ -43,7 +45,6 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     let (old, function) = (&edits.sides[0], edit.ids[0]);
     let mut formulas = [0, 1].map(|side| edits.sides[side].formulas(edit.ids[side]));
     let calls = changed_calls(&mut formulas);
-
     let fields = Members::new([0, 1].map(|side| {
         stores(
             &edits.sides[side],
@@ -209,13 +210,12 @@ fn stores<'a, 'd>(
     for &at in calls.iter().filter(|at| !names::is_standard(body.callee(**at))) {
         let Some(id) = body.target(at).filter(|_| body.steps[at].action == Action::Call) else { continue };
         let (callee, mut inner) = (analysis.body(id), formulas.of_callee(at, analysis.code(id)));
-        let deeper = callee
-            .calls()
-            .filter(|call| {
-                (levels > DELEGATIONS_MAX + 1 || levels > 1 && delegates(&callee, *call))
-                    && inner.is_usual(*call, &[])
-            })
-            .collect();
+        let usual = callee.calls().filter(|call| levels > 1 && inner.is_usual(*call, &[]));
+        let deeper = if levels > DELEGATIONS_MAX + 1 {
+            usual.collect()
+        } else {
+            usual.filter(|call| delegates(&callee, *call)).take(DELEGATES_MAX).collect()
+        };
         for (field, store) in stores(analysis, id, &mut inner, &deeper, levels - 1) {
             if let Some([(None, place)]) =
                 store.detail.base.map(|base| callee.origins(store.at, base)).as_deref()

@@ -16,7 +16,10 @@ pub(super) const MEMBER_LEN: usize = 4;
 /// An address that comes from more pointers or numbers is a cursor in a buffer, whose offset says nothing.
 const ORIGINS_MAX: usize = 3;
 const SETTER_LEN_MAX: usize = 48;
+/// The further levels of callees to which parameters are handed on.
 const DELEGATIONS_MAX: u32 = 6;
+/// So many calls of each such level are followed, which bounds the time.
+const DELEGATES_MAX: usize = 2;
 
 /// A sink, and whether a pointer in it leads on to the written memory.
 pub(super) type Object = (Sink, bool);
@@ -247,7 +250,7 @@ fn descend(
         } else if let Some(callee) = program.local_callee(function, site)
             && levels > 0
             && (follows(site) || is_setter(version, site))
-            && (levels > delegations || delegates(version, site))
+            && (levels > delegations || followed.len() < DELEGATES_MAX && delegates(version, site))
             && followed.insert((callee, &call.arguments))
         {
             let in_caller = |value: &Value| -> Value {
