@@ -141,9 +141,16 @@ fn replaced(
     all: &[Change<'_, '_>],
     members: &Members<Member, Rc<Write>>,
 ) -> Option<Holder> {
-    let Change { phases, old, .. } = *change;
-    members.replaced().filter(|(_, store)| !writes_lock(old, store.at, all)).find_map(
-        |(&((sink, _), offset, ..), store)| {
+    let Change { phases, old, new } = *change;
+    // No code of the new build reads a variable that the fix removes.
+    let is_removed = |object: Object| {
+        let (Sink::Variable((id, _)), false) = object else { return false };
+        (0..).take(new.program.side.entities.len()).all(|own| (new.to_old)(own) != Some(id))
+    };
+    members
+        .replaced()
+        .filter(|(member, store)| !writes_lock(old, store.at, all) && !is_removed(member.0))
+        .find_map(|(&((sink, _), offset, ..), store)| {
             let behind = |mut search: Search<'_, '_>| {
                 search.behind(old.function, store.at, (&store.detail.base, offset), Product::Object, 0)
             };
@@ -165,8 +172,7 @@ fn replaced(
                 Some(Holder::Unknown) if may_be_error(old, sink, store.at) => behind(Search::new(phases)),
                 found => unless_returned(change, (sink, offset), found),
             }
-        },
-    )
+        })
 }
 
 fn may_be_error(version: Version<'_, '_>, sink: Sink, at: Site) -> bool {
