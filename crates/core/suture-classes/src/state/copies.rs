@@ -160,8 +160,12 @@ fn unset<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
         });
         all.extend(certain.map(|write| (place, write.field, write.origin(program, &callee, Some(&passed)))));
     }
-    let is_new = |field, value| {
-        before.iter().all(|was| was.field != field || was.origin(program, &old, None) != value)
+    // A write before an exception doesn't stand for one after which the method returns.
+    let is_new = |place: usize, field, value| {
+        before
+            .iter()
+            .filter(|was| !old.throws[was.place] || new.throws[place])
+            .all(|was| was.field != field || was.origin(program, &old, None) != value)
     };
     let condition = |place: usize| new.digests()[place].1;
     let was_there = |place: usize| old.digests().iter().any(|was| was.0 == new.digests()[place].0);
@@ -182,8 +186,8 @@ fn unset<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
             || old.digests().iter().any(|was| was.1 == condition(place))
             || all.iter().any(|(at, ..)| is_old(&new.digests()[*at]))
     };
-    let added = all.iter().filter(|(_, field, value)| {
-        program.is_kept(*field) && !known.contains(field) && is_new(*field, *value)
+    let added = all.iter().filter(|(place, field, value)| {
+        program.is_kept(*field) && !known.contains(field) && is_new(*place, *field, *value)
     });
     added
         .filter(|(place, ..)| is_usual(*place) && !is_in_new_object(&new, *place))

@@ -419,6 +419,7 @@ class User {
     void withPart(int n) { claim = n; «|byGroup.get(n).clear();» }
     void withPath(int n) { path.append(n & «15|7»); }
     void withThrow(int n) { if (n != claim) { «|calls++;» throw new Error(); } }
+    void withWiderReset(int n) { if (n > 99) { role = 0; throw new Error(); } claim = n; «|role = 0;» }
     void thrown(int n) { «|if (n > 99) { calls++; throw new Error(); }» claim = n; }
     void withBonus(int n) { claim = n; «role += n;|» }
     void withCredit(int n) { role += n«| & 7»; }
@@ -468,6 +469,6 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
          withCredit withDelegation withDepth withElement withFailure withFee withField withGroups withHelper \
          withKey withLogout withLoneReset withMask withObject withOperator withOrder withParameter withPart \
          withPath withPrefix withRemoval withReset withResetByCall withRounds withSetter withThrow withTotal \
-         withVerdict withVotes"
+         withVerdict withVotes withWiderReset"
     );
 }
