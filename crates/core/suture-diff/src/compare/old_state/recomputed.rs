@@ -14,7 +14,7 @@ use super::kept::{Exit, Holder, Product, Search};
 use super::outputs::{Sink, Version};
 use super::program::Program;
 use super::results::Change;
-use super::values::Source;
+use super::values::{Source, THREAD};
 use super::writes::{MEMBER_LEN, Object, Write, delegated_writes};
 use super::{async_main, library};
 use crate::formulas::{Formula, Formulas, Members, Role, Store, changed_calls};
@@ -182,15 +182,22 @@ fn may_be_error(version: Version<'_, '_>, sink: Sink, at: Site) -> bool {
 }
 
 /// Whether a write goes to an object that a callee has found, such as a session in a table.
+/// A table that the fix adds, such as that of shadow variables, has no old objects.
 fn is_looked_up(version: Version<'_, '_>, write: &Write) -> bool {
-    let Version { program, function, .. } = version;
-    let is_table = |source: &Source| matches!(source, Source::Address((id, _)) if program.is_variable(*id));
+    let Version { program, function, to_old } = version;
+    let exists = |source: &Source| match *source {
+        Source::Address((id, _)) | Source::Content((id, _)) => {
+            id == THREAD || program.is_variable(id) && to_old(id).is_some()
+        }
+        _ => matches!(source, Source::InArgument(_)),
+    };
     let looks_up = |site: Site| {
-        program.may_look_up(function, site)
-            || library::looks_up(program.callee(function, site))
-            || program
-                .local_callee(function, site)
-                .is_some_and(|id| program.values(id).returned.iter().any(is_table))
+        let name = program.callee(function, site);
+        library::looks_up(name)
+            || !name.ends_with("alloc")
+                && program
+                    .local_callee(function, site)
+                    .is_some_and(|id| program.values(id).returned.iter().any(exists))
     };
     write.base.iter().any(|source| matches!(*source, Source::Result(site) | Source::InResult(site) if site != write.site && looks_up(site)))
 }
