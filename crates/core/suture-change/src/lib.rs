@@ -9,6 +9,7 @@ pub mod critical;
 pub mod impact;
 pub mod names;
 mod options;
+pub mod paths;
 
 pub use options::{DataAction, Earlier, Options};
 use suture_delta::{Delta, Report};

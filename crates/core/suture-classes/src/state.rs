@@ -6,6 +6,7 @@
 
 mod callbacks;
 mod callers;
+mod conditions;
 mod copies;
 mod counts;
 mod effects;

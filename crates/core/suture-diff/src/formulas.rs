@@ -7,13 +7,16 @@
 mod definitions;
 mod loops;
 mod members;
+mod outline;
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::ops::Range;
+use std::rc::Rc;
 
 use iced_x86::{FlowControl, Instruction, Mnemonic, OpKind, Register};
 use rustc_hash::FxHashMap;
+use suture_change::paths::Paths;
 
 use self::definitions::{Definitions, Location};
 pub use self::members::{Members, Role, Store, changed_calls};
@@ -134,6 +137,7 @@ pub struct Formulas<C> {
     /// The parameters, in the terms of a caller.
     passed: Vec<(Location, Formula)>,
     addressing: Option<BTreeSet<usize>>,
+    paths: Option<Rc<Paths>>,
     depth: u32,
 }
 
@@ -146,6 +150,7 @@ impl<C: Code> Formulas<C> {
             known: FxHashMap::default(),
             passed: Vec::new(),
             addressing: None,
+            paths: None,
             depth: 0,
         }
     }

@@ -49,7 +49,7 @@ fn a_copy_that_the_fix_drops_stays_in_live_objects() {
 #[test]
 fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
-        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 55);
+        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 66);
     }
 }
 
@@ -59,6 +59,21 @@ fn the_old_contents_of_containers_stay_in_live_objects() {
         lists_the_stale(&Pair::build("cpp/containers.cpp", compiler), 7);
     }
     lists_the_stale(&Pair::build_rust("rust/containers.rs", "-O -C codegen-units=1"), 4);
+}
+
+#[test]
+fn a_struct_that_a_future_makes_from_other_arguments_stays_in_live_objects() {
+    lists_the_stale(&Pair::build_rust("rust/async_struct.rs", "-O -C codegen-units=1"), 1);
+}
+
+#[test]
+fn a_changed_count_stays_in_thread_local_variables() {
+    for model in ["global-dynamic", "local-dynamic", "initial-exec"] {
+        lists_the_stale(
+            &Pair::build("c/tls_counts.c", &format!("gcc -O2 -shared -fPIC -ftls-model={model}")),
+            3,
+        );
+    }
 }
 
 #[test]

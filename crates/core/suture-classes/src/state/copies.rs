@@ -7,6 +7,7 @@ use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTF
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
 
+use super::conditions;
 use super::flow::Flow;
 use super::origins::Origin;
 use super::products::returns;
@@ -30,8 +31,11 @@ type Call<'p> = (Id<'p>, Option<Vec<Origin>>);
 
 pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
     for method in changed_methods(program).into_iter().filter(|method| !method[1].starts_with('<')) {
-        for field @ [class, name, _] in
-            dropped(program, method).into_iter().chain(unset(program, method)).chain(filled(program, method))
+        for field @ [class, name, _] in dropped(program, method)
+            .into_iter()
+            .chain(unset(program, method))
+            .chain(filled(program, method))
+            .chain(conditions::moved(program, method))
         {
             let mut reads = program.users(field).into_iter().map(|(_, opcode)| opcode);
             let holder = match reads.find(|opcode| [GETFIELD, GETSTATIC].contains(opcode)) {
@@ -100,12 +104,13 @@ fn dropped<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     for depth in 0..=DEPTH_MAX {
         for (id, passed) in &level {
             let Some(flow) = program.flow(Side::New, *id) else { continue };
-            // An object that is cleared for each request may send more input through its parser. That is an added check.
+            // An object that is cleared for each request may send more of its raw input through its parser. That is an added check.
             let is_parser = flow.throws.contains(&true) && old_calls.iter().any(|(_, callee)| callee == id);
             for write in writes(program, Side::New, &flow) {
                 let is = || write.origin(program, &flow, passed.as_deref());
                 lost.retain(|(field, was)| {
-                    *field != write.field || !(is() == *was || is_parser && cleared.contains(field))
+                    *field != write.field
+                        || !(is() == *was || is_parser && cleared.contains(field) && was.is_parameter())
                 });
             }
         }
@@ -226,11 +231,16 @@ fn is_short(program: &Program<'_>, side: Side, method: Id<'_>) -> bool {
     code.is_some_and(|code| code.instructions.len() <= SETTER_LEN_MAX)
 }
 
-fn arguments(program: &Program<'_>, flow: &Flow<'_>, call: usize, passed: Option<&[Origin]>) -> Vec<Origin> {
+pub(super) fn arguments(
+    program: &Program<'_>,
+    flow: &Flow<'_>,
+    call: usize,
+    passed: Option<&[Origin]>,
+) -> Vec<Origin> {
     (0..flow.operands[call].len()).map(|slot| Origin::of(program, flow, call, slot, passed)).collect()
 }
 
-fn calls<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<(usize, Id<'p>)> {
+pub(super) fn calls<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>) -> Vec<(usize, Id<'p>)> {
     let call = |(place, instruction): (usize, &Instruction)| match instruction {
         Instruction::Member(INVOKEVIRTUAL.., method) if !method.name.starts_with('<') => {
             Some((place, program.declaration(side, method)?))

@@ -114,7 +114,7 @@ impl Slots {
     }
 }
 
-fn successors(place: usize, instruction: &Instruction) -> Vec<usize> {
+pub(super) fn successors(place: usize, instruction: &Instruction) -> Vec<usize> {
     match instruction {
         Instruction::Plain(IRETURN..=RETURN | ATHROW) => Vec::new(),
         Instruction::Jump(GOTO, target) => vec![*target],

@@ -30,6 +30,11 @@ impl Origin {
     /// A position that a loop advances, or a value that is nested too deeply.
     const OPAQUE: Self = Self(1);
 
+    /// Whether it is a parameter of the changed method, which has at most 255 slots of them.
+    pub(super) fn is_parameter(self) -> bool {
+        (0..255_usize).any(|slot| self.0 == digest(slot))
+    }
+
     pub(super) fn and(self, other: Self) -> Self {
         Self(digest((self, other)))
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use iced_x86::{ConditionCode, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 use rustc_hash::{FxHashMap, FxHashSet};
+use suture_change::paths::reversed;
 
 use super::{Code, Output};
 use crate::dataflow::{reads, writes};
@@ -37,12 +38,7 @@ pub(super) struct Definitions {
 
 impl Definitions {
     pub(super) fn new(code: &impl Code) -> Self {
-        let mut previous = vec![Vec::new(); code.instructions().len()];
-        for (from, targets) in code.successors().iter().enumerate() {
-            for to in targets {
-                previous[*to].push(from);
-            }
-        }
+        let previous = reversed(code.successors());
         Self {
             written: vec![None; previous.len()],
             previous,

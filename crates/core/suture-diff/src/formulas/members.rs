@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use iced_x86::{FlowControl, Mnemonic};
+use iced_x86::OpKind;
+use suture_change::paths::Effect;
 
 use super::definitions::{Location, reached};
-use super::{Code, Formula, Formulas};
+use super::outline::{branches_and_calls, results};
+use super::{Code, Formula, Formulas, content};
 
 /// A member that a function sets more often, and also adds to, is a position in a buffer.
 const STORES_MAX: usize = 8;
@@ -53,17 +55,20 @@ impl<K: Ord, T> Members<K, T> {
         Self(all)
     }
 
-    /// The old stores in whose place the new version stores another value.
-    pub fn replaced(&self) -> impl Iterator<Item = (&K, &Store<T>)> {
-        self.0.iter().flat_map(|(member, [was, is])| {
+    /// The old stores that the new version makes with another value, or under other conditions.
+    pub fn replaced(&self, versions: &mut [Formulas<impl Code>; 2]) -> Vec<(&K, &Store<T>)> {
+        let mut found = Vec::new();
+        for (member, [was, is]) in &self.0 {
             let (before, after) = (values(was), values(is));
-            let lost = was.iter().filter(move |store| match store.role {
+            let lost = was.iter().filter(|store| match store.role {
                 Role::Position => false,
                 Role::Total if after.is_empty() => true,
-                _ => is_replaced(&store.value, &before, &after),
+                Role::Content => is_replaced(&store.value, &before, &after),
+                _ => is_replaced(&store.value, &before, &after) || is_moved(versions, store, [was, is]),
             });
-            lost.map(move |store| (member, store))
-        })
+            found.extend(lost.map(|store| (member, store)));
+        }
+        found
     }
 
     /// The stores that only the new version makes, other than where it rejects input.
@@ -76,8 +81,9 @@ impl<K: Ord, T> Members<K, T> {
             let is_added = |store: &&Store<T>| {
                 let is_result = match store.role {
                     Role::Value => true,
-                    // Two new steps may undo each other, as those of a depth do.
-                    Role::Total => is.len() == was.len() + 1,
+                    Role::Total => !is
+                        .iter()
+                        .any(|other| other.value.is_lost(&before) && undoes(&mut versions[1], store, other)),
                     Role::Content => was.is_empty(),
                     Role::Position => false,
                 };
@@ -115,7 +121,38 @@ impl<K: Ord, T> Members<K, T> {
     }
 }
 
-/// All calls of the functions that only one version calls with some arguments.
+/// Whether the new version stores the value of an old store in other cases, or adds it more often.
+fn is_moved<T>(versions: &mut [Formulas<impl Code>; 2], store: &Store<T>, all: [&[Store<T>]; 2]) -> bool {
+    // A compiler may merge the stores of several values, or choose among them without a branch.
+    let is_shared = |other: &&Store<T>| !other.value.alternatives.is_disjoint(&store.value.alternatives);
+    let [was, is] =
+        all.map(|stores| stores.iter().filter(is_shared).map(|other| other.at).collect::<Vec<_>>());
+    let is_constant = i16::try_from(store.value.number() as i32).is_ok()
+        || versions[0].code.instructions()[store.at].try_immediate(1).is_ok();
+    let effect = match store.role {
+        Role::Total => Effect::Sum,
+        _ if is_constant => Effect::Constant,
+        _ => Effect::Input,
+    };
+    was.first() == Some(&store.at)
+        && all.iter().copied().flatten().filter(is_shared).all(|other| other.value == store.value)
+        && versions[0].paths().differs(&was, &versions[1].paths(), &is, effect)
+}
+
+/// Whether one call may take back its own step, as it does with a depth.
+fn undoes<T>(formulas: &mut Formulas<impl Code>, one: &Store<T>, other: &Store<T>) -> bool {
+    let steps = [one, other].map(|store| {
+        let instruction = formulas.code.instructions()[store.at];
+        let step = store.value.number().wrapping_sub(content(formulas.address(store.at))) as i32;
+        i16::try_from(step).ok().filter(|_| instruction.op0_kind() == OpKind::Memory).map(i16::signum)
+    });
+    let paths = formulas.paths();
+    one.value != other.value
+        && (steps[0].is_none() || steps[0] != steps[1])
+        && (one.at == other.at || paths.follows(one.at, other.at) || paths.follows(other.at, one.at))
+}
+
+/// All calls of the functions that the versions call with other arguments, or in other cases.
 pub fn changed_calls(versions: &mut [Formulas<impl Code>; 2]) -> [BTreeSet<usize>; 2] {
     let calls = versions.each_mut().map(|formulas| {
         let (_, sites) = branches_and_calls(&formulas.code);
@@ -123,7 +160,16 @@ pub fn changed_calls(versions: &mut [Formulas<impl Code>; 2]) -> [BTreeSet<usize
     });
     let [before, after]: [HashSet<_>; 2] =
         calls.each_ref().map(|all| all.iter().map(|(_, call)| call).collect());
-    let changed: BTreeSet<_> = before.symmetric_difference(&after).map(|(callee, _)| *callee).collect();
+    let mut changed: BTreeSet<_> = before.symmetric_difference(&after).map(|(callee, _)| *callee).collect();
+    let [old, new] = versions.each_mut().map(Formulas::paths);
+    for call in before.intersection(&after) {
+        let [was, is] = calls
+            .each_ref()
+            .map(|all| all.iter().filter(|(_, other)| other == *call).map(|(at, _)| *at).collect::<Vec<_>>());
+        if !changed.contains(&call.0) && old.differs(&was, &new, &is, Effect::Sum) {
+            changed.insert(call.0);
+        }
+    }
     calls.each_ref().map(|all| {
         all.iter().filter(|(_, (callee, _))| changed.contains(callee)).map(|(at, _)| *at).collect()
     })
@@ -152,30 +198,6 @@ fn is_rejection([old, new]: &mut [Formulas<impl Code>; 2], at: usize, kept: &[us
             })
         }
     })
-}
-
-/// The instructions that make the results of a function, with their values.
-fn results(formulas: &mut Formulas<impl Code>) -> Vec<(usize, Formula)> {
-    let mut writers = Vec::new();
-    for exit in formulas.code.exits() {
-        for location in formulas.code.results(exit).into_iter().map(Location::of) {
-            if formulas.code.instructions()[exit].flow_control() == FlowControl::Return {
-                writers.extend(formulas.definitions.origins(&formulas.code, exit, location));
-            } else {
-                writers.push((Some(exit), location));
-            }
-        }
-    }
-    writers.into_iter().filter_map(|(at, location)| Some((at?, formulas.result(at?, location)))).collect()
-}
-
-/// The conditional jumps, and the calls that return.
-fn branches_and_calls(code: &impl Code) -> (Vec<usize>, Vec<usize>) {
-    let all = code.instructions();
-    let returning = (0..all.len())
-        .filter(|at| all[*at].mnemonic() == Mnemonic::Call && !code.successors()[*at].is_empty());
-    let tails = code.exits().into_iter().filter(|at| all[*at].flow_control() != FlowControl::Return);
-    ((0..all.len()).filter(|at| all[*at].is_jcc_short_or_near()).collect(), returning.chain(tails).collect())
 }
 
 fn values<T>(stores: &[Store<T>]) -> Vec<Formula> {

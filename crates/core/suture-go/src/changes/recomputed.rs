@@ -71,7 +71,8 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
         .filter_map(|output| object(output.at))
         .collect();
     let live = LazyCell::new(|| old.outside_tests(function));
-    for (_, &Store { at, ref detail, .. }) in fields.replaced().filter(|(_, store)| live.contains(&store.at))
+    for (_, &Store { at, ref detail, .. }) in
+        fields.replaced(&mut formulas).into_iter().filter(|(_, store)| live.contains(&store.at))
     {
         match detail.base {
             None => found.extend(body.target(at).map(Keeper::Variable)),

@@ -476,6 +476,16 @@ func staleEvicted(u *user, n int) { u.id = n«|; u.shared.Delete(n)» }
 var users = map[int]*user{1: kept}
 func session(n int) *user { return users[n] }
 func staleFound(n int) { u := session(n); u.id = n«|; u.granted = 0» }
+func staleSecondBranch(u *user, n int) { if n == 3 { u.id++; println() } else if u.claim == 5 { «|u.id++;» print(n) } }
+func staleTwoBranches(u *user, n int) { if n == 3 { «|u.id++;» println() } else if u.claim == 5 { «|u.id += 2;» print(n) } }
+func staleOneBranch(u *user, n int) { if n == 3 { u.id++; println() } else if u.claim == 5 { «u.id++;|» print(n) } }
+func staleTwice(u *user, n int) { u.id++; println(); «|if n == 3 { u.id++ }» }
+func staleWider(u *user, n int) { if !(n != 3«| && u.claim != 5») { u.granted = 0 }; println() }
+func staleWiderCall(u *user, n int) { if !(n != 3«| && u.claim != 5») { admit(0, u) }; println() }
+func staleThreshold(u *user, n int) { if n > «9|5» { u.granted = 0 }; println() }
+func staleUnguarded(u *user, n int) { if «n == 3 && |»u.claim == 5 { u.granted = 0 }; println() }
+func freshSecondCheck(u *user, n int) { if !(n != 3«| && u.claim != 5») { u.id++; return }; println() }
+func freshBeforeBranch(u *user, n int) { «|if n > 99 { return };» if u.claim == 5 { u.id++ }; println() }
 func freshLock(u *user, n int) { «|u.lock.Lock();» u.id = n«|; u.lock.Unlock()» }
 func freshCheck(u *user, n int) { «|if n > 99 { return };» u.granted = n&15 + 3*u.id }
 func freshCall(u *user, n int) { «|if strong(n, 0) > 0 { return };» u.granted = weak(n, 1) + n + 1 }
@@ -498,6 +508,9 @@ func answer(u *user, n int) {
 	staleDeep(u, n); freshPosition(u, n); freshInLoop(u, n); staleAttempts(u, n); staleLeak(u, n); freshShift(u.key, n)
 	staleDelegated(u, n); staleAtomic(u, n); staleNonce(u, n); staleMapKey(u, n); staleListed(u, n); staleWiped(u, n)
 	staleShared(u, n); staleEvicted(u, n); staleFound(n); freshLock(u, n); u.shared.Delete(0)
+	staleSecondBranch(u, n); staleTwoBranches(u, n); staleOneBranch(u, n); staleTwice(u, n)
+	staleWider(u, n); staleWiderCall(u, n); staleThreshold(u, n); staleUnguarded(u, n)
+	freshSecondCheck(u, n); freshBeforeBranch(u, n)
 	staleHelper(u, n); staleLogout(u, n); staleDeleted(u, n); staleGroups(u, n); u.admin = staleVerdict(n); println(freshAnswer(n))
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { answer(kept, len(lines.Text())) } }

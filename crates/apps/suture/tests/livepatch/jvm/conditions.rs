@@ -420,6 +420,17 @@ class User {
     void withPath(int n) { path.append(n & «15|7»); }
     void withThrow(int n) { if (n != claim) { «|calls++;» throw new Error(); } }
     void withWiderReset(int n) { if (n > 99) { role = 0; throw new Error(); } claim = n; «|role = 0;» }
+    void whenSecondBranch(int n) { if (n == 3) { calls++; hashCode(); } else if (claim == 5) { «|calls++;» notify(); } }
+    void whenTwoBranches(int n) { if (n == 3) { «|calls++;» hashCode(); } else if (claim == 5) { «|calls += 2;» notify(); } }
+    void whenOneBranch(int n) { if (n == 3) { calls++; hashCode(); } else if (claim == 5) { «calls++;|» notify(); } }
+    void whenCaught(int n) { try { if (n == hashCode()) calls++; } catch (Error e) { «|calls++;» } }
+    void whenTwice(int n) { calls++; hashCode(); «|if (n == 3) { calls++; }» }
+    void whenWider(int n) { if (!(n != 3«| && claim != 5»)) { role = 0; } hashCode(); }
+    void whenWiderCall(int n) { if (!(n != 3«| && claim != 5»)) { admit(0); } hashCode(); }
+    void whenThreshold(int n) { if (n > «9|5») { role = 0; } hashCode(); }
+    void whenUnguarded(int n) { if («n == 3 && |»claim == 5) { role = 0; } hashCode(); }
+    void freshSecondCheck(int n) { if (!(n != 3«| && claim != 5»)) { calls++; return; } hashCode(); }
+    void freshBeforeBranch(int n) { «|if (n > 99) { return; }» if (claim == 5) { calls++; } hashCode(); }
     void thrown(int n) { «|if (n > 99) { calls++; throw new Error(); }» claim = n; }
     void withBonus(int n) { claim = n; «role += n;|» }
     void withCredit(int n) { role += n«| & 7»; }
@@ -446,6 +457,7 @@ class User {
     void checked(String text) { «if (claim > 0) shown = text; else |»parse(text); }
     void clear() { shown = null; }
     void reused(String text) { clear(); «if (claim > 0) shown = text; else |»parse(text); }
+    void unparsed(String text) { clear(); «if (claim > 0) shown = name.toString(); else |»parse(text); }
     void unread(int n) { «spare = n;|» }
     public String toString() { return shown + granted + role + level + pending + calls + name.length + rights.length + list + tries + byGroup + path; }
 }
@@ -464,7 +476,8 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
     assert_eq!(
         already_run(&pair, &target).replace("User.", ""),
         "added checked cleared copied counted element masked moved nested other passed \
-         setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed \
+         setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed unparsed whenCaught \
+         whenOneBranch whenSecondBranch whenThreshold whenTwice whenTwoBranches whenUnguarded whenWider whenWiderCall \
          withArgument withAtomic withAttempts withBonus withCallee withChoice withCondition withConstant \
          withCredit withDelegation withDepth withElement withFailure withFee withField withGroups withHelper \
          withKey withLogout withLoneReset withMask withObject withOperator withOrder withParameter withPart \

@@ -63,6 +63,11 @@ pub(super) fn is_future(program: &Program<'_, '_>, function: EntityId) -> bool {
         .any(|call| program.callee(function, *call).contains("async_fn_resumed"))
 }
 
+/// Whether a future is polled through a pointer, so that the build doesn't show who owns the objects that it borrows.
+pub(super) fn is_boxed(program: &Program<'_, '_>, function: EntityId) -> bool {
+    is_future(program, function) && !program.index().pointers_to(function).is_empty()
+}
+
 /// Whether a future stores a value once, and reads it in a loop after an `await`. This needs no jump on the state.
 pub(super) fn keeps_bound(program: &Program<'_, '_>, function: EntityId, store: &Store) -> bool {
     let graph = program.graph(function);

@@ -15,12 +15,12 @@ use crate::side::EntityId;
 const USERS_MAX: usize = 64;
 
 /// All indirect calls that may reach a function.
-pub(super) fn all_calls(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
-    let mut found = calls_by_name(program, function);
-    if is_callback(program, function) {
-        found.extend(program.member_calls.get(function, || methods::calls(program, function, &|_| true)));
-    }
-    found
+pub(super) fn all_calls(
+    program: &Program<'_, '_>,
+    function: EntityId,
+) -> impl Iterator<Item = (EntityId, Site)> {
+    let of_objects = is_callback(program, function).then(|| methods::calls(program, function, |_| true));
+    calls_by_name(program, function).into_iter().chain(of_objects.into_iter().flatten())
 }
 
 /// The same without the calls through objects after startup, which only their types connect with the function.

@@ -1,10 +1,10 @@
 //! Describes a function of C, C++ or Rust to [`crate::formulas`].
 
-use std::collections::BTreeSet;
-
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use iced_x86::{Instruction, Register};
+use suture_elf::Slot;
 
 use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
@@ -14,6 +14,8 @@ use super::values::Source;
 use super::{async_main, library};
 use crate::formulas::{Code, Output, fingerprint};
 
+/// How many instructions may lie between a call and the copy of its result.
+const COPY_DISTANCE: usize = 64;
 const ARGUMENTS: [Register; 6] =
     [Register::RDI, Register::RSI, Register::RDX, Register::RCX, Register::R8, Register::R9];
 
@@ -21,17 +23,63 @@ pub(super) struct Function<'a, 'd> {
     version: Version<'a, 'd>,
     graph: Rc<Graph<'d>>,
     loops: Rc<[BTreeSet<Site>]>,
+    /// The calls whose results in memory can't be compared.
+    undescribed: BTreeSet<Site>,
 }
 
 impl<'a, 'd> Function<'a, 'd> {
     pub(super) fn of(version: Version<'a, 'd>) -> Self {
         let Version { program, function, .. } = version;
-        Self { version, graph: program.graph(function), loops: program.loops(function) }
+        Self {
+            version,
+            graph: program.graph(function),
+            loops: program.loops(function),
+            undescribed: BTreeSet::new(),
+        }
+    }
+
+    /// A future stores the results of all that it awaits, and an unrelated edit can make rustc inline some of those calls.
+    /// Its other calls share slots, and would become a part of each value that its loop computes.
+    pub(super) fn both(versions: [Version<'a, 'd>; 2]) -> [Self; 2] {
+        let mut both = versions.map(Self::of);
+        if versions.iter().any(|version| async_main::is_future(version.program, version.function)) {
+            let mut calls: BTreeMap<_, [Vec<Site>; 2]> = BTreeMap::new();
+            for (side, function) in both.iter().enumerate() {
+                for site in function.graph.calls.keys() {
+                    calls.entry(function.version.callee(*site)).or_default()[side].push(*site);
+                }
+            }
+            calls.retain(|_, [was, is]| {
+                was.len() != is.len() || !was.iter().any(|site| both[0].stores_output(*site))
+            });
+            for [was, is] in calls.into_values() {
+                both[0].undescribed.extend(was);
+                both[1].undescribed.extend(is);
+            }
+        }
+        both
+    }
+
+    /// Whether a store soon after a call may copy what that call has left in the frame.
+    fn stores_output(&self, call: Site) -> bool {
+        let values = self.version.program.values(self.version.function);
+        let near =
+            values.stores.iter().filter(|store| (call + 1..call + COPY_DISTANCE).contains(&store.site));
+        near.flat_map(|store| &store.value).any(|source| {
+        matches!(source, Source::Slot(slot) if self.outputs(call).iter().any(|output| output.slots.contains(slot)))
+    })
     }
 
     fn symbol_at(&self, address: u64, len: usize) -> u32 {
         let side = self.version.program.side;
+        if let Some(Slot::TlsOffset(variable) | Slot::TlsPair(variable) | Slot::TlsDescriptor(variable)) =
+            side.build.slot(address)
+        {
+            return fingerprint(variable.map_err(|import| import.name));
+        }
         match (side.at(address).filter(|id| !side.is_content(*id)), target(side, address)) {
+            // Each event of `tracing` has such a variable, which a patch replaces if the event moves.
+            (Some(id), _) if side.entity(id).name.contains("__CALLSITE") => 0,
             (Some(id), _) => fingerprint((self.version.to_old)(id))
                 .wrapping_add((address - side.entity(id).address) as u32),
             (_, Some(Target::Imported(name))) => fingerprint(name),
@@ -93,7 +141,7 @@ impl Code for Function<'_, '_> {
         let Some(call) = values.calls.get(&at).filter(|_| !program.allocates(function, at)) else {
             return Vec::new();
         };
-        let arity = program.local_callee(function, at).and_then(|callee| program.arity(callee));
+        let arity = program.local_callee(function, at).and_then(|callee| program.argument_registers(callee));
         let is_read = |number: &usize| match arity {
             Some(arity) => *number < arity,
             None => *number == 0 || !self.version.passed(&call.arguments[*number..=*number]).is_empty(),
@@ -144,8 +192,7 @@ impl Code for Function<'_, '_> {
             }];
         }
         let Some(callee) = program.local_callee(function, at) else { return found };
-        // A future stores the results of all that it awaits, and an unrelated edit can make rustc inline those functions.
-        let is_described = !async_main::is_future(program, function);
+        let is_described = !self.undescribed.contains(&at);
         for (number, argument) in call.arguments.iter().enumerate() {
             let [Source::Frame(start)] = argument[..] else { continue };
             let inner = program.values(callee);

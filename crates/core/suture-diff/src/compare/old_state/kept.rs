@@ -101,11 +101,10 @@ impl<'a, 'd> Search<'a, 'd> {
         let direct = program.index().users(function).flat_map(|caller| {
             program.graph(caller).calls_of(function).into_iter().map(move |site| (caller, site))
         });
-        let indirect = match product {
-            Product::Answer => Vec::new(),
-            _ if self.is_default => callbacks::all_calls(program, function),
-            _ => callbacks::calls(self.phases, function),
-        };
+        let is_followed = product != Product::Answer;
+        let all = (is_followed && self.is_default).then(|| callbacks::all_calls(program, function));
+        let certain = (is_followed && !self.is_default).then(|| callbacks::calls(self.phases, function));
+        let indirect = all.into_iter().flatten().chain(certain.into_iter().flatten());
         let depth = depth + 1;
         let found = direct.chain(indirect).find_map(|(caller, site)| match exit {
             Exit::Result => {
@@ -173,6 +172,13 @@ impl<'a, 'd> Search<'a, 'd> {
             Source::Result(_) | Source::InResult(_) | Source::Slot(_) if is_lost => Some(Holder::Unknown),
             Source::Argument(number) => {
                 self.of_exit(function, Exit::Argument(number, offset), product, depth)
+            }
+            Source::InArgument(0)
+                if self.is_default
+                    && product == Product::Object
+                    && async_main::is_boxed(program, function) =>
+            {
+                Some(Holder::Unknown)
             }
             Source::InArgument(number) if product == Product::Object => {
                 self.of_exit(function, Exit::Argument(number, 0), product, depth)

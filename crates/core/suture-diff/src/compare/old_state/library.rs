@@ -132,7 +132,7 @@ pub(super) fn changes_container(name: &str) -> bool {
 
 /// Whether its name says that it returns an element of a table.
 pub(super) fn looks_up(name: &str) -> bool {
-    has_any(&["find", "Find", "lookup", "Lookup", "search", "get_mut"], name)
+    has_any(&["find", "Find", "lookup", "Lookup", "search", "get_mut", "__tls_get_addr"], name)
 }
 
 /// Whether it makes an object of C++'s library where its first argument points.

@@ -26,34 +26,33 @@ const POINTER_LEN: u64 = 8;
 const LOAD_DISTANCE: usize = 8;
 
 pub(super) fn early_calls(phases: &Phases<'_, '_>, function: EntityId) -> Vec<(EntityId, Site)> {
-    let mut found = calls(phases.program, function, &|caller| phases.of(caller, Paths::All).is_some());
-    found.retain(|(caller, site)| phases.at(*caller, *site, Paths::All).is_some());
-    found
+    let found = calls(phases.program, function, |caller| phases.of(caller, Paths::All).is_some());
+    found.filter(|(caller, site)| phases.at(*caller, *site, Paths::All).is_some()).collect()
 }
 
-/// The calls in the functions that `counts` accepts.
+/// The calls in the functions that `counts` accepts. Reading types is slow, so each is confirmed on demand.
 pub(super) fn calls(
     program: &Program<'_, '_>,
     function: EntityId,
-    counts: &dyn Fn(EntityId) -> bool,
-) -> Vec<(EntityId, Site)> {
-    let Some(debug) = program.debug else { return Vec::new() };
+    counts: impl Fn(EntityId) -> bool,
+) -> impl Iterator<Item = (EntityId, Site)> {
     let offsets = offsets(program, function);
     let all = || program.index().member_calls.iter();
     let direct = all().filter_map(|call| Some((call, call.offset.filter(|at| offsets.contains(at))?)));
     let is_of_trait = trait_of(&program.name(function)).is_some();
     let passed = all().filter(|call| is_of_trait && call.offset.is_none()).take(CALLS_MAX);
-    let calls =
-        direct.chain(passed.filter_map(|call| Some((call, passed_from(program, call.caller, &offsets)?))));
-    let fitting = calls.filter(|(call, _)| counts(call.caller)).filter_map(|(call, offset)| {
+    let calls: Vec<_> = direct
+        .chain(passed.filter_map(|call| Some((call, passed_from(program, call.caller, &offsets)?))))
+        .collect();
+    calls.into_iter().filter(move |(call, _)| counts(call.caller)).filter_map(move |(call, offset)| {
         let site = program
             .graph(call.caller)
             .at(call.address)
             .filter(|site| !drops(program, call.caller, *site, offset))?;
-        let method = Method { program, debug, function, offset };
-        method.is_known_to(call.caller).unwrap_or(true).then_some((call.caller, site))
-    });
-    fitting.collect()
+        let method = Method { program, debug: program.debug?, function, offset };
+        let is_known = || method.is_known_to(call.caller).unwrap_or(true);
+        program.member_calls.get((function, call.caller, offset), is_known).then_some((call.caller, site))
+    })
 }
 
 /// Whether a call drops a `dyn` value of Rust. Its table begins with that function, or with null if there is none.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use iced_x86::{Decoder, DecoderOptions, FlowControl};
-use suture_elf::debug::{DebugInfo, Shape};
+use suture_elf::debug::{DebugInfo, EntryId, Shape};
 use suture_elf::{BuildKind, Slot};
 
 use super::graph::{Graph, Site};
@@ -62,8 +62,8 @@ pub(super) struct Program<'a, 'd> {
     graphs: Memo<EntityId, Rc<Graph<'d>>>,
     loops: Memo<EntityId, Rc<[BTreeSet<Site>]>>,
     values: Memo<EntityId, Rc<Values>>,
-    /// The calls through objects that may reach a function.
-    pub(super) member_calls: Memo<EntityId, Vec<(EntityId, Site)>>,
+    /// Whether a function may be reached by a caller, through the pointer at an offset of an object.
+    pub(super) member_calls: Memo<(EntityId, EntityId, u64), bool>,
 }
 
 impl<'a, 'd> Program<'a, 'd> {
@@ -226,10 +226,7 @@ impl<'a, 'd> Program<'a, 'd> {
     pub(super) fn aggregate_result_len(&self, function: EntityId) -> Option<u64> {
         let debug = self.debug?;
         let signature = debug.signature_at(self.side.entity(function).address).ok()??;
-        match &*debug.shape(bare(debug, signature.result).ok()??).ok()? {
-            Shape::Aggregate(aggregate) => Some(aggregate.size),
-            _ => None,
-        }
+        aggregate_len(debug, signature.result)
     }
 
     pub(super) fn has_parameters(&self, function: EntityId) -> bool {
@@ -251,6 +248,15 @@ impl<'a, 'd> Program<'a, 'd> {
     pub(super) fn arity(&self, function: EntityId) -> Option<usize> {
         let entity = Some(self.side.entity(function)).filter(|entity| !entity.name.contains('.'))?;
         Some(self.debug?.signature_at(entity.address).ok()??.parameters.len())
+    }
+
+    /// How many registers those take, with the pointer to a result in memory. A slice or a small struct takes two.
+    pub(super) fn argument_registers(&self, function: EntityId) -> Option<usize> {
+        let (arity, debug) = (self.arity(function)?, self.debug?);
+        let signature = debug.signature_at(self.side.entity(function).address).ok()??;
+        let is_pair = |own: &&_| matches!(aggregate_len(debug, **own), Some(9..=16));
+        let pairs = signature.parameters.iter().filter(is_pair).count();
+        Some(arity + pairs + usize::from(aggregate_len(debug, signature.result) > Some(16)))
     }
 
     pub(super) fn returns(&self, callee: Target<'d>) -> bool {
@@ -334,5 +340,12 @@ impl<'a, 'd> Program<'a, 'd> {
             Some(Some(Target::Imported(name))) => blocks(name),
             _ => false,
         }
+    }
+}
+
+fn aggregate_len(debug: &DebugInfo<'_>, of: Option<EntryId>) -> Option<u64> {
+    match &*debug.shape(bare(debug, of).ok()??).ok()? {
+        Shape::Aggregate(aggregate) => Some(aggregate.size),
+        _ => None,
     }
 }

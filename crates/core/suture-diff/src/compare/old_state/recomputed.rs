@@ -35,7 +35,7 @@ struct Callees<'a, 'd>(BTreeMap<Site, (Formulas<Function<'a, 'd>>, Self)>);
 pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<Holder> {
     let Change { phases, old, new } = *change;
     let versions = [old, new];
-    let mut formulas = versions.map(|version| Formulas::new(Function::of(version)));
+    let mut formulas = Function::both(versions).map(Formulas::new);
     let calls = changed_calls(&mut formulas);
     let mut members =
         Members::new([0, 1].map(|side| stores(versions[side], &mut formulas[side], &calls[side])));
@@ -49,11 +49,13 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
                 && (was.1, was.2) == (is.1, is.2)
                 && old.program.has_own_convention(old.function)
     });
-    replaced(change, all, &members).or_else(|| unset(change, all, &members, &mut formulas)).or_else(|| {
-        let [before, after] = [0, 1].map(|side| returned(versions[side], &mut formulas[side]));
-        before.iter().find(|was| was.is_lost(&after))?;
-        Search::for_default(phases).of_exit(old.function, Exit::Result, Product::Setting, 0)
-    })
+    replaced(change, all, &members, &mut formulas)
+        .or_else(|| unset(change, all, &members, &mut formulas))
+        .or_else(|| {
+            let [before, after] = [0, 1].map(|side| returned(versions[side], &mut formulas[side]));
+            before.iter().find(|was| was.is_lost(&after))?;
+            Search::for_default(phases).of_exit(old.function, Exit::Result, Product::Setting, 0)
+        })
 }
 
 /// Those of a function, of its setters and of the callees at `calls`. [`super::copies`] compares printed texts.
@@ -87,6 +89,10 @@ fn stores<'a, 'd>(
             }
             _ => None,
         };
+        let makers: BTreeSet<_> = write.base.iter().filter_map(maker).collect();
+        if makers.contains("__errno_location") {
+            continue;
+        }
         let (mut own, mut below, mut at) = (&mut *formulas, &mut callees, write.site);
         for &(function, site) in &write.callees {
             let callee =
@@ -95,7 +101,7 @@ fn stores<'a, 'd>(
             (own, below, at) = (&mut entry.0, &mut entry.1, site);
         }
         for (bytes, value, role) in described(&write, bytes, own, at) {
-            let member = (object, bytes.start, bytes.end, write.base.iter().filter_map(maker).collect());
+            let member = (object, bytes.start, bytes.end, makers.clone());
             found.push((member, Store { at: write.site, value, role, detail: write.clone() }));
         }
     }
@@ -140,15 +146,17 @@ fn replaced(
     change: &Change<'_, '_>,
     all: &[Change<'_, '_>],
     members: &Members<Member, Rc<Write>>,
+    formulas: &mut [Formulas<Function<'_, '_>>; 2],
 ) -> Option<Holder> {
     let Change { phases, old, new } = *change;
     // No code of the new build reads a variable that the fix removes.
     let is_removed = |object: Object| {
         let (Sink::Variable((id, _)), false) = object else { return false };
-        (0..).take(new.program.side.entities.len()).all(|own| (new.to_old)(own) != Some(id))
+        id != THREAD && (0..).take(new.program.side.entities.len()).all(|own| (new.to_old)(own) != Some(id))
     };
     members
-        .replaced()
+        .replaced(formulas)
+        .into_iter()
         .filter(|(member, store)| !writes_lock(old, store.at, all) && !is_removed(member.0))
         .find_map(|(&((sink, _), offset, ..), store)| {
             let behind = |mut search: Search<'_, '_>| {
@@ -244,6 +252,9 @@ fn unset(
         let offset =
             (start..end).step_by(MEMBER_LEN).find(|offset| members.was_set(member) || !was_set(*offset))?;
         match object.0 {
+            Sink::Argument(0) if object.1 && async_main::is_boxed(old.program, old.function) => {
+                Some(Holder::Unknown)
+            }
             Sink::Argument(number) => {
                 let keeper = |search: &mut Search<'_, '_>| {
                     search.of_exit(old.function, Exit::Argument(number, offset), Product::Object, 0)

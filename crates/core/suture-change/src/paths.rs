@@ -1,0 +1,245 @@
+//! Compares the conditions under which two versions of a function make a store or a call.
+//!
+//! The *guards* of some instructions are the sides of branches that make one of them inevitable. Every path to them
+//! passes a guard, so a path of the other version that passes none is new.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// So many nested conditions are compared.
+const LEVELS_MAX: usize = 3;
+/// More steps in a row count as a loop.
+const REPEATS_MAX: usize = 8;
+
+/// One side of a branch. Its fingerprints are the same in all builds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Condition {
+    /// The value that is tested. `None` for one that can't be told from others, such as a position in a loop.
+    pub subject: Option<u64>,
+    /// The constant with which it is compared, and the outcome.
+    pub test: u64,
+    /// False if the fingerprint of the subject also depends on how a compiler arranges other paths.
+    pub is_exact: bool,
+}
+
+/// What a store leaves behind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Effect {
+    /// Any condition on it is a check of input.
+    Input,
+    /// A reset or a flag.
+    Constant,
+    /// It also matters how often it runs.
+    Sum,
+}
+
+/// A block, and the position of one of its successors.
+type Edge = (usize, usize);
+
+/// A function, whose instructions are known by their positions.
+pub struct Outline<'a> {
+    /// For each instruction, those that can run next.
+    pub successors: &'a [Vec<usize>],
+    /// The first instruction.
+    pub entry: usize,
+    /// The last ones.
+    pub exits: Vec<usize>,
+    /// The branches, with a condition for each successor.
+    pub branches: Vec<(usize, Vec<Condition>)>,
+    /// The calls and the stores, with fingerprints.
+    pub work: Vec<(usize, u64)>,
+    /// The instructions that make the results, with fingerprints.
+    pub results: Vec<(usize, u64)>,
+}
+
+/// The basic blocks of a function.
+pub struct Paths {
+    block_of: Vec<usize>,
+    next: Vec<Vec<usize>>,
+    previous: Vec<Vec<usize>>,
+    entry: usize,
+    exits: Vec<usize>,
+    conditions: BTreeMap<Edge, Condition>,
+    /// How many edges have each condition.
+    counts: BTreeMap<Condition, usize>,
+    work: Vec<(usize, u64)>,
+    results: Vec<(usize, u64)>,
+}
+
+impl Paths {
+    /// Takes time in proportion to the length of the function.
+    pub fn new(outline: Outline<'_>) -> Self {
+        let Outline { successors, entry, exits, branches, work, results } = outline;
+        let ways_in = reversed(successors);
+        let (mut block_of, mut ends) = (Vec::new(), Vec::new());
+        for (at, from) in ways_in.iter().enumerate() {
+            if at != entry && matches!(from[..], [only] if only + 1 == at && successors[only].len() == 1) {
+                ends.pop();
+            }
+            block_of.push(ends.len());
+            ends.push(at);
+        }
+        let blocks = |sites: &[usize]| sites.iter().map(|at| block_of[*at]).collect::<Vec<_>>();
+        let next: Vec<_> = ends.iter().map(|end| blocks(&successors[*end])).collect();
+        let (mut conditions, mut counts) = (BTreeMap::new(), BTreeMap::new());
+        for (at, sides) in branches {
+            for (side, condition) in sides.into_iter().enumerate() {
+                conditions.insert((block_of[at], side), condition);
+                *counts.entry(condition).or_default() += 1;
+            }
+        }
+        let (previous, entry, exits) =
+            (reversed(&next), block_of.get(entry).copied().unwrap_or(0), blocks(&exits));
+        Self { block_of, next, previous, entry, exits, conditions, counts, work, results }
+    }
+
+    /// Whether the `new` version runs the instructions `is` in other cases than this one runs their equivalents `was`.
+    /// Input that a new or changed check rejects doesn't count.
+    pub fn differs(&self, was: &[usize], new: &Self, is: &[usize], effect: Effect) -> bool {
+        if was.is_empty() || is.is_empty() {
+            return false;
+        }
+        let (before, after) = (self.nested_guards(was), new.nested_guards(is));
+        let has_fewer = is.len() < was.len() || after.first().map(Vec::len) < before.first().map(Vec::len);
+        let is_unknown = |edge: &Edge| self.count(&new.conditions[edge]) == 0;
+        let added: Vec<_> =
+            after.concat().into_iter().filter(is_unknown).map(|edge| new.conditions[&edge]).collect();
+        let is_replaced = |edge: &Edge| {
+            let old = self.conditions[edge];
+            new.count(&old) == 0
+                && (old.is_exact && added.iter().all(|one| one.is_exact)
+                    || old.subject.is_some() && added.iter().any(|one| one.subject == old.subject))
+                && !self.is_check(*edge, was)
+        };
+        self.recognisable(&before).any(|guards| new.avoids(self, guards, is))
+            || (has_fewer || effect == Effect::Sum)
+                && new.recognisable(&after).any(|guards| self.avoids(new, guards, was))
+            || effect != Effect::Input && before.iter().flatten().any(is_replaced)
+            || effect == Effect::Sum && is.len() != was.len() && self.repeats(was) != new.repeats(is)
+    }
+
+    /// The guards of some instructions, followed by the guards of those, and so on.
+    fn nested_guards(&self, sites: &[usize]) -> Vec<Vec<Edge>> {
+        let (mut targets, mut found) = (self.blocks(sites), Vec::new());
+        while found.len() < LEVELS_MAX {
+            let guards = self.guards(&targets);
+            if guards.is_empty() {
+                break;
+            }
+            targets.extend(guards.iter().map(|(block, _)| *block));
+            found.push(guards);
+        }
+        found
+    }
+
+    /// The levels of guards that can be found in another build. Outer ones are often those of loops, so they must be exact.
+    fn recognisable<'a>(&self, levels: &'a [Vec<Edge>]) -> impl Iterator<Item = &'a Vec<Edge>> {
+        levels.iter().enumerate().filter_map(|(level, guards)| {
+            let mut conditions = guards.iter().map(|edge| self.conditions[edge]);
+            conditions.all(|one| one.is_exact || level == 0 && one.subject.is_some()).then_some(guards)
+        })
+    }
+
+    /// Whether this version has the `guards` of the `other` one, but also gets to `sites` without them or a rejection.
+    fn avoids(&self, other: &Self, guards: &[Edge], sites: &[usize]) -> bool {
+        let conditions: BTreeSet<_> = guards.iter().map(|edge| other.conditions[edge]).collect();
+        let targets = self.blocks(sites);
+        let gets_there = |rejections: &[Edge]| {
+            let is_open = |edge| {
+                !rejections.contains(&edge)
+                    && !self.conditions.get(&edge).is_some_and(|one| conditions.contains(one))
+            };
+            let found = reached(&self.next, vec![self.entry], is_open);
+            targets.iter().any(|block| found[*block])
+        };
+        let rejects = |edge: &Edge| {
+            other.count(&self.conditions[edge]) < self.count(&self.conditions[edge])
+                && self.is_check(*edge, sites)
+        };
+        conditions.iter().all(|one| self.count(one) >= other.count(one))
+            && gets_there(&[])
+            && gets_there(&self.guards(&targets).into_iter().filter(rejects).collect::<Vec<_>>())
+    }
+
+    /// Whether one instruction can run after another.
+    pub fn follows(&self, earlier: usize, later: usize) -> bool {
+        let [from, to] = [earlier, later].map(|at| self.block_of[at]);
+        from == to && earlier < later || reached(&self.next, self.next[from].clone(), |_| true)[to]
+    }
+
+    /// How many of these instructions one call can run in a row.
+    fn repeats(&self, sites: &[usize]) -> usize {
+        let later = |earlier: &Vec<usize>| {
+            let starts = earlier.iter().flat_map(|at| self.next[self.block_of[*at]].clone()).collect();
+            let after = reached(&self.next, starts, |_| true);
+            let follows = |at: &usize| {
+                after[self.block_of[*at]]
+                    || earlier.iter().any(|one| one < at && self.block_of[*one] == self.block_of[*at])
+            };
+            Some(sites.iter().copied().filter(follows).collect::<Vec<_>>()).filter(|found| !found.is_empty())
+        };
+        std::iter::successors(Some(sites.to_vec()), later).take(REPEATS_MAX).count()
+    }
+
+    fn blocks(&self, sites: &[usize]) -> BTreeSet<usize> {
+        sites.iter().map(|at| self.block_of[*at]).collect()
+    }
+
+    fn count(&self, condition: &Condition) -> usize {
+        self.counts.get(condition).copied().unwrap_or(0)
+    }
+
+    fn guards(&self, targets: &BTreeSet<usize>) -> Vec<Edge> {
+        let avoiding = reached(&self.previous, self.exits.clone(), |(block, _)| !targets.contains(&block));
+        let can_avoid = |block: usize| avoiding[block] && !targets.contains(&block);
+        if !can_avoid(self.entry) {
+            return Vec::new();
+        }
+        let leading = reached(&self.previous, targets.iter().copied().collect(), |_| true);
+        let is_guard = |&(block, side): &Edge| {
+            let to = self.next[block][side];
+            leading[to] && !can_avoid(to) && can_avoid(block)
+        };
+        self.conditions.keys().copied().filter(is_guard).collect()
+    }
+
+    /// Whether an edge changes the result, or skips work other than that at `sites`.
+    fn is_check(&self, (branch, side): Edge, sites: &[usize]) -> bool {
+        let mut others = self.next[branch].clone();
+        let ways = [vec![others.remove(side)], others]
+            .map(|starts| reached(&self.next, starts, |(block, _)| block != branch));
+        let [[work, other_work], [results, other_results]] = [&self.work, &self.results].map(|all| {
+            ways.each_ref().map(|side| -> BTreeSet<_> {
+                let found = all.iter().filter(|(at, _)| {
+                    side[self.block_of[*at]] && self.block_of[*at] != branch && !sites.contains(at)
+                });
+                found.map(|(_, value)| value).collect()
+            })
+        });
+        results != other_results || !other_work.is_subset(&work)
+    }
+}
+
+/// For each node of a graph, those that lead to it.
+pub fn reversed(edges: &[Vec<usize>]) -> Vec<Vec<usize>> {
+    let mut found = vec![Vec::new(); edges.len()];
+    for (from, targets) in edges.iter().enumerate() {
+        for to in targets {
+            found[*to].push(from);
+        }
+    }
+    found
+}
+
+fn reached(edges: &[Vec<usize>], mut open: Vec<usize>, is_open: impl Fn(Edge) -> bool) -> Vec<bool> {
+    let mut found = vec![false; edges.len()];
+    while let Some(at) = open.pop() {
+        if !std::mem::replace(&mut found[at], true) {
+            for (side, to) in edges[at].iter().enumerate() {
+                if !found[*to] && is_open((at, side)) {
+                    open.push(*to);
+                }
+            }
+        }
+    }
+    found
+}
