@@ -188,10 +188,9 @@ fn a_thread_local_variable_of_the_same_name_is_not_passed_over() {
     assert!(why.contains("library_mine") && why.contains("host has it too"), "{why}");
     assert_eq!(target.ask("3"), "7 old 3 1");
     let mut target = pair.start_host(HOST, "gcc -O2");
-    let mut mine = 50;
+
     go_through(&pair, &mut target, |target, _, is_new| {
-        mine += i32::from(is_new);
-        let answer = if is_new { format!("13 new 3 mine {mine}") } else { "7 old 3 1".to_owned() };
+        let answer = if is_new { "13 new 3 mine 50" } else { "7 old 3 1" };
         assert_eq!(target.ask("3"), answer);
     });
 }

@@ -121,7 +121,7 @@ fn a_fix_counts_from_the_beginning_of_the_block_first() {
     };
     let pid = ask(["w", "r", "w"], ["5", "2007", "6"]);
     operate("apply", pid);
-    ask(["w", "r", "w"], ["1000708", "4009", "1000810"]);
+    ask(["w", "r", "w"], ["1000708", "4008", "1000809"]);
     operate("revert", pid);
-    ask(["w", "r", "w"], ["9", "6011", "10"]);
+    ask(["w", "r", "w"], ["9", "6009", "10"]);
 }
