@@ -17,6 +17,8 @@ use crate::memory::MemoryError;
 const SINGLE_READ_COST: usize = 16;
 /// So many are read alone in any process.
 const SINGLE_READS_MIN: usize = 256;
+/// Reading fewer goroutines together takes less time than reading the scheduler.
+const GOROUTINES_MIN: usize = 256;
 
 /// The beginning of `allgs`, which tells whether a word points to a goroutine. The runtime only appends to that list.
 #[derive(Debug)]
@@ -51,6 +53,9 @@ impl Roster {
 
 /// All that run or are preempted in a stopped process, and some others. `None` if each goroutine has to be read.
 pub(super) fn find(runtime: &Runtime<'_>, roster: &Roster, threads: &[Thread]) -> Option<Vec<Goroutine>> {
+    if roster.addresses.len() < GOROUTINES_MIN {
+        return None;
+    }
     let (layout, later) = (runtime.layout.scheduler?, roster.later(runtime)?);
     let mut search = Search { runtime, layout, all: [&roster.addresses, &later], found: BTreeMap::new() };
     search.scan(Range { start: runtime.at(layout.state.start), end: runtime.at(layout.state.end) })?;
