@@ -99,7 +99,6 @@ impl Account {
                 assert_eq!(line, "44");
                 continue;
             }
-            self.per_thread += 1;
             self.new_calls += 1;
             let Self { calls, per_thread, new_calls } = self;
             let extra = 3 + (5 + *new_calls) + (100 + *new_calls);

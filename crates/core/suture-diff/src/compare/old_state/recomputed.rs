@@ -23,6 +23,8 @@ use crate::side::EntityId;
 
 /// The stores in so many levels of callees count as those of a function.
 const CALLEES_MAX: u32 = 2;
+/// How many instructions may lie between the test for a panic and the store that poisons a lock.
+const POISON_DISTANCE: usize = 6;
 
 /// An object, the start and the end of some of its bytes, and the callees that may have returned it.
 type Member = (Object, i64, i64, BTreeSet<String>);
@@ -90,7 +92,9 @@ fn stores<'a, 'd>(
             _ => None,
         };
         let makers: BTreeSet<_> = write.base.iter().filter_map(maker).collect();
-        if makers.contains("__errno_location") {
+        let (writer, site) = write.callees.last().copied().unwrap_or((function, write.site));
+        if makers.contains("__errno_location") || write.len == Some(1) && poisons_lock(program, writer, site)
+        {
             continue;
         }
         let (mut own, mut below, mut at) = (&mut *formulas, &mut callees, write.site);
@@ -133,6 +137,13 @@ fn described(
         _ => Role::Value,
     };
     vec![(bytes, formulas.written(at), role)]
+}
+
+/// Whether a store marks a lock of Rust after the test for a panic. Its other conditions depend on the drops before it.
+fn poisons_lock(program: &Program<'_, '_>, function: EntityId, site: Site) -> bool {
+    let graph = program.graph(function);
+    let mut before = graph.calls.range(site.saturating_sub(POISON_DISTANCE)..site);
+    before.any(|(call, _)| program.callee(function, *call).contains("is_zero_slow_path"))
 }
 
 /// Whether a callee stores only on some paths, and something other than an argument.
