@@ -69,14 +69,13 @@ pub(crate) fn with_content(bytes: &[u8], name: &str, content: &[u8]) -> Vec<u8> 
     for part in parts(bytes) {
         let entry = part.entry - begin;
         let align = number(&table, entry + FIELDS[8].start..entry + FIELDS[8].end).max(1);
-        file.resize(if part.content.is_empty() { file.len() } else { file.len().next_multiple_of(align) }, 0);
+        let content = if part.name == name { content } else { &bytes[part.content] };
+        file.resize(if content.is_empty() { file.len() } else { file.len().next_multiple_of(align) }, 0);
         let here = file.len() as u64;
         set(&mut table, entry, &FIELDS[4], here);
+        file.extend(content);
         if part.name == name {
-            file.extend(content);
             set(&mut table, entry, &FIELDS[5], content.len() as u64);
-        } else {
-            file.extend(&bytes[part.content]);
         }
     }
     file.resize(file.len().next_multiple_of(8), 0);
