@@ -3,7 +3,12 @@
 //! The *guards* of some instructions are the sides of branches that make one of them inevitable. Every path to them
 //! passes a guard, so a path of the other version that passes none is new.
 
+mod loops;
+
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
+
+use self::loops::Loop;
 
 /// So many nested conditions are compared.
 const LEVELS_MAX: usize = 3;
@@ -19,6 +24,25 @@ pub struct Condition {
     pub test: u64,
     /// False if the fingerprint of the subject also depends on how a compiler arranges other paths.
     pub is_exact: bool,
+}
+
+/// An instruction with several successors.
+pub struct Branch {
+    /// Its position.
+    pub at: usize,
+    /// A condition for each successor.
+    pub sides: Vec<Condition>,
+    /// Its description for the case that those are inexact.
+    pub operations: Operations,
+}
+
+/// Fingerprints of a test and of the operations before it, in any order.
+#[derive(Debug, Clone, Copy)]
+pub struct Operations {
+    /// Those up to a call, or to where paths merge.
+    pub direct: u64,
+    /// Also those before such a place, which a compiler may rearrange if the fix adds a branch.
+    pub merged: u64,
 }
 
 /// What a store leaves behind.
@@ -43,8 +67,8 @@ pub struct Outline<'a> {
     pub entry: usize,
     /// The last ones.
     pub exits: Vec<usize>,
-    /// The branches, with a condition for each successor.
-    pub branches: Vec<(usize, Vec<Condition>)>,
+    /// The conditional jumps and the switches.
+    pub branches: Vec<Branch>,
     /// The calls and the stores, with fingerprints.
     pub work: Vec<(usize, u64)>,
     /// The instructions that make the results, with fingerprints.
@@ -61,6 +85,9 @@ pub struct Paths {
     conditions: BTreeMap<Edge, Condition>,
     /// How many edges have each condition.
     counts: BTreeMap<Condition, usize>,
+    /// Those of the branch that ends a block.
+    operations: BTreeMap<usize, Operations>,
+    loops: OnceCell<Vec<Loop>>,
     work: Vec<(usize, u64)>,
     results: Vec<(usize, u64)>,
 }
@@ -81,7 +108,9 @@ impl Paths {
         let blocks = |sites: &[usize]| sites.iter().map(|at| block_of[*at]).collect::<Vec<_>>();
         let next: Vec<_> = ends.iter().map(|end| blocks(&successors[*end])).collect();
         let (mut conditions, mut counts) = (BTreeMap::new(), BTreeMap::new());
-        for (at, sides) in branches {
+        let operations = branches.iter().map(|branch| (block_of[branch.at], branch.operations)).collect();
+        let loops = OnceCell::new();
+        for Branch { at, sides, .. } in branches {
             for (side, condition) in sides.into_iter().enumerate() {
                 conditions.insert((block_of[at], side), condition);
                 *counts.entry(condition).or_default() += 1;
@@ -89,7 +118,7 @@ impl Paths {
         }
         let (previous, entry, exits) =
             (reversed(&next), block_of.get(entry).copied().unwrap_or(0), blocks(&exits));
-        Self { block_of, next, previous, entry, exits, conditions, counts, work, results }
+        Self { block_of, next, previous, entry, exits, conditions, counts, operations, loops, work, results }
     }
 
     /// Whether the `new` version runs the instructions `is` in other cases than this one runs their equivalents `was`.
@@ -110,11 +139,38 @@ impl Paths {
                     || old.subject.is_some() && added.iter().any(|one| one.subject == old.subject))
                 && !self.is_check(*edge, was)
         };
+        let is_retested = |(old, own): (&Vec<_>, &Vec<_>)| {
+            self.retested(old, new, own).into_iter().any(|edge| !self.is_check(edge, was))
+        };
         self.recognisable(&before).any(|guards| new.avoids(self, guards, is))
             || (has_fewer || effect == Effect::Sum)
                 && new.recognisable(&after).any(|guards| self.avoids(new, guards, was))
-            || effect != Effect::Input && before.iter().flatten().any(is_replaced)
-            || effect == Effect::Sum && is.len() != was.len() && self.repeats(was) != new.repeats(is)
+            || effect != Effect::Input
+                && (before.iter().flatten().any(is_replaced)
+                    || before.iter().zip(&after).any(is_retested)
+                    || self.has_other_rounds(was, new, is))
+            || effect == Effect::Sum && is.len() != was.len() && self.has_other_repeats(was, new, is)
+    }
+
+    /// The edges among `was` whose places the `new` version has given to other tests, unless all of those are exact.
+    fn retested(&self, was: &[Edge], new: &Self, is: &[Edge]) -> Vec<Edge> {
+        let is_alike = self.operations.len() == new.operations.len();
+        let key = |one: &Operations| if is_alike { one.merged } else { one.direct };
+        let lone = |own: &Self, edges: &[Edge], other: &Self, others: &[Edge]| -> Vec<_> {
+            let is_lone = |(block, _): &Edge| {
+                let is_same = |one: &Operations| key(one) == key(&own.operations[block]);
+                let count = |paths: &Self| paths.operations.values().filter(|one| is_same(one)).count();
+                !others.iter().any(|(block, _)| is_same(&other.operations[block]))
+                    && count(other) < count(own)
+            };
+            edges.iter().copied().filter(is_lone).collect()
+        };
+        let (mut gone, come) = (lone(self, was, new, is), lone(new, is, self, was));
+        gone.retain(|old| {
+            was.len() == is.len()
+                && come.iter().any(|own| !(self.conditions[old].is_exact && new.conditions[own].is_exact))
+        });
+        gone
     }
 
     /// The guards of some instructions, followed by the guards of those, and so on.
@@ -135,7 +191,7 @@ impl Paths {
     fn recognisable<'a>(&self, levels: &'a [Vec<Edge>]) -> impl Iterator<Item = &'a Vec<Edge>> {
         levels.iter().enumerate().filter_map(|(level, guards)| {
             let mut conditions = guards.iter().map(|edge| self.conditions[edge]);
-            conditions.all(|one| one.is_exact || level == 0 && one.subject.is_some()).then_some(guards)
+            conditions.all(|one| one.is_exact || level == 0).then_some(guards)
         })
     }
 
@@ -155,8 +211,13 @@ impl Paths {
             other.count(&self.conditions[edge]) < self.count(&self.conditions[edge])
                 && self.is_check(*edge, sites)
         };
+        // A compiler may lead past a test of an unknown subject, so the new path must have a new condition.
+        let is_added =
+            |edge: &Edge| self.conditions[edge].is_exact && other.count(&self.conditions[edge]) == 0;
         conditions.iter().all(|one| self.count(one) >= other.count(one))
             && gets_there(&[])
+            && (conditions.iter().all(|one| one.is_exact || one.subject.is_some())
+                || self.guards(&targets).iter().any(is_added))
             && gets_there(&self.guards(&targets).into_iter().filter(rejects).collect::<Vec<_>>())
     }
 
@@ -166,11 +227,15 @@ impl Paths {
         from == to && earlier < later || reached(&self.next, self.next[from].clone(), |_| true)[to]
     }
 
-    /// How many of these instructions one call can run in a row.
-    fn repeats(&self, sites: &[usize]) -> usize {
+    /// How many of these instructions one call can run in a row, before it gets to one of the blocks `ends`.
+    fn repeats(&self, sites: &[usize], ends: &[usize]) -> usize {
         let later = |earlier: &Vec<usize>| {
-            let starts = earlier.iter().flat_map(|at| self.next[self.block_of[*at]].clone()).collect();
-            let after = reached(&self.next, starts, |_| true);
+            let starts = earlier
+                .iter()
+                .flat_map(|at| self.next[self.block_of[*at]].clone())
+                .filter(|block| !ends.contains(block))
+                .collect();
+            let after = reached(&self.next, starts, |(block, side)| !ends.contains(&self.next[block][side]));
             let follows = |at: &usize| {
                 after[self.block_of[*at]]
                     || earlier.iter().any(|one| one < at && self.block_of[*one] == self.block_of[*at])

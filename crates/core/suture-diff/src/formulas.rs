@@ -172,9 +172,26 @@ impl<C: Code> Formulas<C> {
     pub fn member(&mut self, at: usize) -> Option<(u32, usize)> {
         let instruction = self.code.instructions()[at];
         let (address, len) = (self.address(at), instruction.memory_size().size());
-        let is_buffer = len == 1 && instruction.memory_index() != Register::None;
+        let is_buffer = len == 1 && instruction.memory_index() != Register::None && !self.is_in_struct(at);
         let address = if address == OPAQUE { instruction.memory_displacement32() } else { address };
         (instruction.op0_kind() == OpKind::Memory && !is_buffer).then_some((address, len))
+    }
+
+    /// Whether the address of a store has an index that is multiplied by at least the size of a word.
+    pub fn is_in_struct(&mut self, at: usize) -> bool {
+        let store = self.code.instructions()[at];
+        let scales = |one: &Instruction| match one.mnemonic() {
+            Mnemonic::Shl => one.try_immediate(1).is_ok_and(|bits| bits >= 3),
+            Mnemonic::Imul => one.try_immediate(2).is_ok_and(|factor| factor >= 8),
+            name => name == Mnemonic::Lea && one.memory_index_scale() == 8,
+        };
+        let parts =
+            [store.memory_base(), store.memory_index()].into_iter().filter(|register| register.is_gpr());
+        let mut origins =
+            parts.flat_map(|register| self.definitions.origins(&self.code, at, Location::of(register)));
+        store.memory_index_scale() == 8
+            || origins
+                .any(|(writer, _)| writer.is_some_and(|writer| scales(&self.code.instructions()[writer])))
     }
 
     /// The value of the elements that a store or a copying call writes. `None` for a terminator or a separator.
@@ -343,7 +360,13 @@ impl<C: Code> Formulas<C> {
             (OpKind::Register, _) if instruction.op_register(number) == Register::RSP => Formula::of(FRAME),
             (OpKind::Register, _) => self.held(at, instruction.op_register(number)),
             (OpKind::Memory, Some(slot)) => self.read(at, Location::Slot(slot)),
-            (OpKind::Memory, None) => Formula::of(content(self.address(at))),
+            (OpKind::Memory, None) => Formula::of(content(match self.address(at) {
+                // The members of a loop's element differ by their offsets. Those of a changed member or a buffer's bytes say nothing.
+                OPAQUE if number > 0 && matches!(instruction.memory_size().size(), 4 | 8) => {
+                    OPAQUE.wrapping_add(instruction.memory_displacement32())
+                }
+                address => address,
+            })),
             _ => {
                 let immediate = instruction.try_immediate(number).unwrap_or(0);
                 let is_short = u32::try_from(immediate).is_ok() || i32::try_from(immediate as i64).is_ok();

@@ -5,6 +5,7 @@
 mod body;
 mod callbacks;
 mod channels;
+mod containers;
 mod dispatch;
 mod fields;
 mod formulas;

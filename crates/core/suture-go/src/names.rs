@@ -119,6 +119,11 @@ pub(crate) fn is_runtime(name: &str) -> bool {
     name.starts_with("runtime.") || name.starts_with("internal/runtime/")
 }
 
+/// Whether a function is a method of `sync.Map`.
+pub(crate) fn is_shared_map(name: &str) -> bool {
+    ["sync.(*Map).", "internal/sync.(*HashTrieMap["].iter().any(|start| name.starts_with(start))
+}
+
 /// Whether a function of the runtime can send to a channel.
 pub(crate) fn sends(name: &str) -> bool {
     matches!(name, "runtime.chansend1" | "runtime.selectnbsend" | "runtime.selectgo")

@@ -5,6 +5,7 @@ mod hooks;
 mod mixed;
 mod modules;
 mod old_state;
+mod owners;
 mod preempted;
 mod probed;
 mod refused;

@@ -49,7 +49,7 @@ fn a_copy_that_the_fix_drops_stays_in_live_objects() {
 #[test]
 fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
-        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 66);
+        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 87);
     }
 }
 
@@ -63,7 +63,20 @@ fn the_old_contents_of_containers_stay_in_live_objects() {
 
 #[test]
 fn a_struct_that_a_future_makes_from_other_arguments_stays_in_live_objects() {
-    lists_the_stale(&Pair::build_rust("rust/async_struct.rs", "-O -C codegen-units=1"), 1);
+    lists_the_stale(&Pair::build_rust("rust/async_struct.rs", "-O -C codegen-units=1"), 2);
+}
+
+#[test]
+fn the_arguments_of_functions_without_a_signature_are_compared() {
+    lists_the_stale(&Pair::build_rust("rust/library_calls.rs", "-O -C codegen-units=1"), 3);
+}
+
+#[test]
+fn a_changed_store_counts_however_the_function_finds_its_object() {
+    for compiler in ["g++ -O0", "g++ -O2", "clang++ -O2"] {
+        lists_the_stale(&Pair::build("cpp/owners.cpp", compiler), 72);
+    }
+    lists_the_stale(&Pair::build_rust("rust/owners.rs", "-O -C codegen-units=1"), 28);
 }
 
 #[test]

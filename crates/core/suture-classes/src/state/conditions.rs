@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_change::paths::{Condition, Effect, Outline, Paths};
-use suture_classfile::opcode::{ATHROW, GETFIELD, GETSTATIC, IRETURN, PUTFIELD, PUTSTATIC, RETURN};
-use suture_classfile::{Handler, Instruction};
+use suture_change::paths::{Branch, Condition, Effect, Operations, Outline, Paths};
+use suture_classfile::opcode::{
+    ATHROW, GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC, RETURN,
+};
+use suture_classfile::{Handler, Instruction, Value};
 
 use super::copies::{arguments, calls};
-use super::flow::{Flow, digest, successors};
+use super::flow::{Flow, digest, shallow, successors};
 use super::origins::Origin;
 use super::program::{Id, Program, Side};
 use super::writes::{Write, all_writes, is_in_new_object, is_kept, writes};
@@ -51,9 +53,39 @@ pub(super) fn moved<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p
     all.into_keys().map(|(field, ..)| field).collect()
 }
 
+/// The collections from which a changed lambda chooses the elements to remove.
+pub(super) fn filtered<'p>(program: &Program<'p>, lambda: Id<'p>) -> Vec<Id<'p>> {
+    let mut found = Vec::new();
+    for (user, _) in program.users(lambda) {
+        let is_it = |instruction: &Instruction| {
+            let Instruction::Dynamic(made) = instruction else { return false };
+            matches!(made.bootstrap.get(2), Some(Value::Handle(_, body)) if program.may_reach(body, lambda))
+        };
+        let code = program.method(Side::Old, user).and_then(|method| method.code.as_ref());
+        let Some(flow) = code
+            .filter(|code| code.instructions.iter().any(is_it))
+            .and_then(|_| program.flow(Side::Old, user))
+        else {
+            continue;
+        };
+        let takes_it = |write: &Write<'_>| {
+            removes(&flow, write)
+                && write.value.iter().filter_map(|node| flow.instructions.get(*node)).any(is_it)
+        };
+        found.extend(writes(program, Side::Old, &flow).into_iter().filter(takes_it).map(|write| write.field));
+    }
+    found
+}
+
+fn removes(flow: &Flow<'_>, write: &Write<'_>) -> bool {
+    matches!(&flow.instructions[write.place], Instruction::Member(INVOKEVIRTUAL.., method) if method.name.starts_with("remove"))
+}
+
 fn effect(flow: &Flow<'_>, write: &Write<'_>) -> Effect {
     let is_own = |node: &usize| matches!(flow.instructions.get(*node), Some(Instruction::Member(GETFIELD | GETSTATIC, field)) if field.name == write.field[1]);
-    if flow.slice(write.place).iter().any(is_own) {
+    if removes(flow, write) {
+        Effect::Constant
+    } else if flow.slice(write.place).iter().any(is_own) {
         Effect::Sum
     } else if flow.is_constant(write.place) {
         Effect::Constant
@@ -89,13 +121,24 @@ fn paths(program: &Program<'_>, flow: &Flow<'_>, handlers: &[Handler]) -> Paths 
             _ => {}
         }
         if targets.len() > 1 {
-            let subject = (!advances[place]).then(|| digest(arguments(program, flow, place, None)));
+            let operands = digest(arguments(program, flow, place, None));
+            let subject = (!advances[place]).then_some(operands);
             let condition = |side| Condition {
                 subject,
                 test: outcome(instruction, side),
                 is_exact: is_test && subject.is_some(),
             };
-            branches.push((place, (0..targets.len()).map(condition).collect()));
+            // They tell where a position begins, and how it advances.
+            let nodes = (0..flow.operands[place].len()).flat_map(|slot| flow.operand(place, slot));
+            let sources: BTreeSet<_> =
+                nodes.filter_map(|node| flow.instructions.get(node)).map(shallow).collect();
+            let test = if is_test { digest((operands, sources, outcome(instruction, 0) | 1)) } else { 0 };
+            let operations = Operations { direct: test, merged: test };
+            branches.push(Branch {
+                at: place,
+                sides: (0..targets.len()).map(condition).collect(),
+                operations,
+            });
         }
         next.push(targets);
     }

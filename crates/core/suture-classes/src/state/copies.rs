@@ -36,6 +36,7 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
             .chain(unset(program, method))
             .chain(filled(program, method))
             .chain(conditions::moved(program, method))
+            .chain(conditions::filtered(program, method))
         {
             let mut reads = program.users(field).into_iter().map(|(_, opcode)| opcode);
             let holder = match reads.find(|opcode| [GETFIELD, GETSTATIC].contains(opcode)) {

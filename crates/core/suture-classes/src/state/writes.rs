@@ -75,7 +75,7 @@ pub(super) fn all_writes<'p>(program: &Program<'p>, side: Side, flow: &Flow<'_>)
             }
             _ => vec![node],
         };
-        for node in holders.into_iter().flat_map(whole) {
+        for node in holders.into_iter().flat_map(whole).flat_map(whole) {
             if let Some(Instruction::Member(GETSTATIC..=PUTFIELD, member)) = flow.instructions.get(node)
                 && let Some(field) = program.declaration(side, member)
             {

@@ -6,6 +6,7 @@
 //! - A caller between two functions that depend on each other is waited for (`coupled`).
 
 mod arguments;
+mod arities;
 mod async_main;
 mod balances;
 mod callbacks;
@@ -13,6 +14,7 @@ mod code;
 mod copies;
 mod coroutines;
 mod coupled;
+mod elements;
 mod formats;
 mod graph;
 mod hashes;

@@ -123,7 +123,7 @@ impl<C: Code> Formulas<C> {
     }
 
     /// What an instruction does, and the member that it loads, whichever registers it uses.
-    fn operations(&self, at: usize) -> Vec<u32> {
+    pub(super) fn operations(&self, at: usize) -> Vec<u32> {
         use Mnemonic as M;
         let instruction = &self.code.instructions()[at];
         let immediate = (0..instruction.op_count()).find_map(|number| instruction.try_immediate(number).ok());

@@ -17,6 +17,8 @@ const STORES_MAX: usize = 8;
 pub enum Role {
     /// It sets a member.
     Value,
+    /// It removes entries from a container.
+    Removal,
     /// It adds to a sum or a count.
     Total,
     /// It fills a buffer.
@@ -50,7 +52,8 @@ impl<K: Ord, T> Members<K, T> {
             }
         }
         all.retain(|_, [was, _]| {
-            was.len() <= STORES_MAX || was.iter().all(|store| store.role == Role::Value)
+            was.len() <= STORES_MAX
+                || was.iter().all(|store| matches!(store.role, Role::Value | Role::Removal))
         });
         Self(all)
     }
@@ -80,7 +83,7 @@ impl<K: Ord, T> Members<K, T> {
             let before = values(was);
             let is_added = |store: &&Store<T>| {
                 let is_result = match store.role {
-                    Role::Value => true,
+                    Role::Value | Role::Removal => true,
                     Role::Total => !is
                         .iter()
                         .any(|other| other.value.is_lost(&before) && undoes(&mut versions[1], store, other)),
@@ -127,7 +130,8 @@ fn is_moved<T>(versions: &mut [Formulas<impl Code>; 2], store: &Store<T>, all: [
     let is_shared = |other: &&Store<T>| !other.value.alternatives.is_disjoint(&store.value.alternatives);
     let [was, is] =
         all.map(|stores| stores.iter().filter(is_shared).map(|other| other.at).collect::<Vec<_>>());
-    let is_constant = i16::try_from(store.value.number() as i32).is_ok()
+    let is_constant = store.role == Role::Removal
+        || i16::try_from(store.value.number() as i32).is_ok()
         || versions[0].code.instructions()[store.at].try_immediate(1).is_ok();
     let effect = match store.role {
         Role::Total => Effect::Sum,

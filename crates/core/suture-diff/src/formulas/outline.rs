@@ -1,14 +1,16 @@
 //! Lists the branches, the calls and the results of a function.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use iced_x86::{FlowControl, Mnemonic, OpKind};
-use suture_change::paths::{Condition, Outline, Paths};
+use iced_x86::{ConditionCode, FlowControl, Mnemonic, OpKind};
+use suture_change::paths::{Branch, Condition, Operations, Outline, Paths};
 
 use super::definitions::Location;
-use super::{Code, Formula, Formulas, OPAQUE, fingerprint};
+use super::{Code, FRAME, Formula, Formulas, OPAQUE, fingerprint};
 
 const EXPRESSION_DEPTH_MAX: u32 = 8;
+const OPERATIONS_DEPTH_MAX: u32 = 2;
 
 impl<C: Code> Formulas<C> {
     pub(super) fn paths(&mut self) -> Rc<Paths> {
@@ -19,7 +21,9 @@ impl<C: Code> Formulas<C> {
         for at in 0..self.code.instructions().len() {
             let instruction = self.code.instructions()[at];
             if self.code.successors()[at].len() > 1 {
-                branches.push((at, self.conditions(at)));
+                let sides = self.conditions(at);
+                let operations = Operations { direct: self.tested(at, false), merged: self.tested(at, true) };
+                branches.push(Branch { at, sides, operations });
             } else if instruction.op0_kind() == OpKind::Memory
                 && !matches!(
                     instruction.mnemonic(),
@@ -81,6 +85,80 @@ impl<C: Code> Formulas<C> {
             .collect()
     }
 
+    /// A fingerprint of the last operations before a branch, whichever side or operand comes first.
+    fn tested(&mut self, branch: usize, follows_merges: bool) -> u64 {
+        use ConditionCode as Cc;
+        let mut negated = self.code.instructions()[branch];
+        negated.negate_condition_code();
+        let comparison = negated.condition_code().min(self.code.instructions()[branch].condition_code());
+        let writers = self.definitions.reaching(&self.code, branch, Location::Flags);
+        let (&[Some(at)], true) = (&writers[..], negated.is_jcc_short_or_near()) else { return 0 };
+        let test = self.code.instructions()[at];
+        let is_first = |input: &Location| match test.op0_kind() {
+            OpKind::Memory => *input != Location::of(test.op1_register()),
+            _ => *input == Location::of(test.op0_register()),
+        };
+        let sides: [Vec<_>; 2] = self.inputs(at).into_iter().partition(is_first).into();
+        let [mut left, mut right] =
+            sides.map(|inputs| self.leading_to(at, inputs, follows_merges, OPERATIONS_DEPTH_MAX));
+        let own = self.operations(at);
+        // A load counts for its operand, also if it is a part of the test.
+        if test.op0_kind() == OpKind::Memory { &mut left } else { &mut right }.extend(own.iter().skip(1));
+        let (comparison, sides) = match comparison {
+            Cc::le => (Cc::l, [right, left]),
+            Cc::be => (Cc::b, [right, left]),
+            Cc::e if right < left => (Cc::e, [right, left]),
+            _ => (comparison, [left, right]),
+        };
+        fingerprint((own.first(), comparison, sides)).into()
+    }
+
+    /// The operations that make some inputs of an instruction.
+    fn leading_to(
+        &mut self,
+        at: usize,
+        inputs: Vec<Location>,
+        follows_merges: bool,
+        depth: u32,
+    ) -> BTreeSet<u32> {
+        let mut found = BTreeSet::new();
+        for input in inputs {
+            let origins = self.definitions.origins(&self.code, at, input);
+            for &(writer, location) in origins.iter().filter(|_| follows_merges || origins.len() <= 2) {
+                let value = self.origin(writer, location).number();
+                match writer {
+                    // The way to clear a variable depends on whether it is in the frame.
+                    _ if [0, FRAME].contains(&value) => {}
+                    Some(writer) if i16::try_from(value as i32).is_err() => {
+                        if follows_merges || origins.len() == 1 {
+                            found.extend(self.operations(writer));
+                            let is_call = self.code.instructions()[writer].mnemonic() == Mnemonic::Call;
+                            let inputs = if depth > 1 && (follows_merges || !is_call) {
+                                self.inputs(writer)
+                            } else {
+                                Vec::new()
+                            };
+                            found.extend(self.leading_to(writer, inputs, follows_merges, depth - 1));
+                        }
+                    }
+                    _ => found.extend([value]),
+                }
+            }
+        }
+        found
+    }
+
+    /// The operands of an instruction, with the parts of the address that it loads from.
+    fn inputs(&mut self, at: usize) -> Vec<Location> {
+        let instruction = self.code.instructions()[at];
+        let mut inputs = self.definitions.operands(&self.code, at);
+        let pointers = [instruction.memory_base(), instruction.memory_index()].into_iter();
+        inputs.extend(
+            pointers.filter(|register| register.is_gpr() && self.code.slot(at).is_none()).map(Location::of),
+        );
+        inputs
+    }
+
     /// Whether a tested value is constant on some path, which a compiler may then lead past the test.
     fn is_skippable(&mut self, test: usize) -> bool {
         let register = self.code.instructions()[test].op0_register();
@@ -94,17 +172,13 @@ impl<C: Code> Formulas<C> {
 
     /// Whether an instruction gets each of its inputs from one expression of parameters, constants and calls.
     fn is_exact(&mut self, at: usize, depth: u32) -> bool {
-        let instruction = self.code.instructions()[at];
-        let mut inputs = self.definitions.operands(&self.code, at);
-        let pointers = [instruction.memory_base(), instruction.memory_index()].into_iter();
-        inputs.extend(
-            pointers.filter(|register| register.is_gpr() && self.code.slot(at).is_none()).map(Location::of),
-        );
         depth > 0
-            && inputs.into_iter().all(|input| match self.definitions.origins(&self.code, at, input)[..] {
-                [(Some(writer), _)] => self.is_exact(writer, depth - 1),
-                [(None, location)] => matches!(location, Location::Register(_)),
-                _ => false,
+            && self.inputs(at).into_iter().all(|input| {
+                match self.definitions.origins(&self.code, at, input)[..] {
+                    [(Some(writer), _)] => self.is_exact(writer, depth - 1),
+                    [(None, location)] => matches!(location, Location::Register(_)),
+                    _ => false,
+                }
             })
     }
 }

@@ -85,6 +85,7 @@ impl<'d> Body<'d> {
         body.ignore_stack_growth();
         body.add_small_fields();
         body.pass_messages();
+        body.fill_elements();
         body.loans = loans::find(program, &body);
         body
     }

@@ -14,6 +14,8 @@ const POLL: &str = "runtime.selectnbrecv";
 /// A send or a receive.
 struct Transfer {
     channel: Vec<Origin>,
+    /// Where the call finds the channel.
+    place: Place,
     /// The offset of the element, if it is in the frame.
     element: Option<u64>,
 }
@@ -27,19 +29,33 @@ pub(super) struct Received {
     pub(super) is_polled: bool,
 }
 
+fn count(body: &Body<'_>, call: usize, argument: Place) -> u64 {
+    let origins = body.origins(call, argument).into_iter();
+    origins.filter_map(|(from, _)| Some(body.steps[from?].number)).max().unwrap_or(0)
+}
+
+/// The channels from which a call receives, with the slots of the messages. A `select` lists its sends first.
+pub(super) fn received(body: &Body<'_>, call: usize) -> Vec<(Place, Option<u64>)> {
+    let sends = if body.callee(call) == SELECT { count(body, call, PASSED[3]) } else { 0 };
+    let all = transfers(body, call).into_iter().skip(sends as usize);
+    all.filter(|transfer| transfer.element.is_some())
+        .map(|transfer| (transfer.place, transfer.element))
+        .collect()
+}
+
 fn transfers(body: &Body<'_>, call: usize) -> Vec<Transfer> {
     let address =
         |at, place| body.origins(at, place).into_iter().find_map(|(from, _)| body.steps[from?].address);
-    let transfer =
-        |channel, element| Transfer { channel: body.origins(call, channel), element: address(call, element) };
+    let transfer = |channel, element| Transfer {
+        channel: body.origins(call, channel),
+        place: channel,
+        element: address(call, element),
+    };
     match body.callee(call) {
         POLL => vec![transfer(PASSED[1], PASSED[0])],
         // Its first argument is an array with the channel and the address of the element of each case.
         SELECT => {
-            let count = |place| {
-                let origins = body.origins(call, place).into_iter();
-                origins.filter_map(|(from, _)| Some(body.steps[from?].number)).max().unwrap_or(0)
-            };
+            let count = |place| count(body, call, place);
             let len = count(PASSED[3]).saturating_add(count(PASSED[4])).saturating_mul(16);
             let words: Vec<_> =
                 address(call, PASSED[0]).into_iter().flat_map(|start| arch::slots(start, len)).collect();

@@ -41,8 +41,8 @@ impl Analysis<'_, '_> {
                 if step.action != Action::Call {
                     let summand = step.reads.first().copied().filter(|_| step.lowers.is_some());
                     open.extend(step.pointer.map(|(base, _)| base).or(summand).map(|base| (at, base)));
-                } else if callee.starts_with("runtime.mapaccess") {
-                    open.push((at, PASSED[1]));
+                } else if let containers @ [_, ..] = &body.containers(at, place)[..] {
+                    open.extend(containers);
                 } else if let Some(id) = body
                     .target(at)
                     .filter(|id| levels > 0 && self.is_function(*id) && !names::is_standard(callee))

@@ -70,6 +70,7 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
         .filter(|output| output.sink == Sink::Field(0) && takes_counted(output.at))
         .filter_map(|output| object(output.at))
         .collect();
+    let mut tables = BTreeSet::new();
     let live = LazyCell::new(|| old.outside_tests(function));
     for (_, &Store { at, ref detail, .. }) in
         fields.replaced(&mut formulas).into_iter().filter(|(_, store)| live.contains(&store.at))
@@ -83,6 +84,14 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
                 );
                 if !extends_result(&body, at, base) {
                     found.extend(copies::serving_owner(old, function, (at, base)));
+                    let is_lookup = |made: usize| {
+                        body.steps[made].action == Action::Call && !names::is_runtime(body.callee(made))
+                    };
+                    if body.origins(at, base).into_iter().any(|(origin, _)| origin.is_some_and(is_lookup)) {
+                        pointers.extend(
+                            old.roots(function, (at, base), &mut tables).into_iter().map(|place| (0, place)),
+                        );
+                    }
                 }
             }
             Some(base) => pointers.push((at, base)),
@@ -90,6 +99,7 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     }
     let outputs: Vec<_> = outputs.into_iter().map(|output| (output, Change::Computed)).collect();
     found.extend(pointers.iter().filter_map(|pointer| copies::serving_owner(old, function, *pointer)));
+    found.extend(tables.into_iter().map(Keeper::Variable));
     found.extend(Search::owners(old, function, &pointers));
     found.extend(Search::keepers(old, function, &outputs));
     found
@@ -135,8 +145,7 @@ fn shifts(body: &Body<'_>, call: usize) -> bool {
 
 /// The field that a function of the standard library changes, and the place of the pointer to its object.
 fn library_write(callee: &str) -> Option<(Field, Place)> {
-    let is_shared_map =
-        ["sync.(*Map).", "internal/sync.(*HashTrieMap["].iter().any(|start| callee.starts_with(start));
+    let is_shared_map = names::is_shared_map(callee);
     match callee.rsplit('.').next()? {
         "Delete" | "LoadAndDelete" | "CompareAndDelete" | "Clear" if is_shared_map => {
             Some((ENTRIES, PASSED[0]))
@@ -195,7 +204,11 @@ fn stores<'a, 'd>(
             formulas.member(at).filter(|_| !body.appends(at))
         };
         if let Some(field) = field {
-            let role = if is_call { Role::Value } else { role(analysis, &body, formulas, at) };
+            let role = match field {
+                _ if !is_call => role(analysis, &body, formulas, at),
+                ENTRIES => Role::Removal,
+                _ => Role::Value,
+            };
             found.extend(words((field, Store { at, value: formulas.written(at), role, detail })));
         } else {
             let parts = [
@@ -329,7 +342,15 @@ fn unset(
         }
         let mut roots = BTreeSet::from_iter(body.target(*at).filter(|id| new.is_variable(*id)));
         if let Some(base) = detail.base {
-            parameters.extend(new.roots(after, (*at, base), &mut roots).into_iter().map(|place| (0, place)));
+            let places = new.roots(after, (*at, base), &mut roots);
+            // Only the new build shows which captured value leads to the object.
+            if names::is_numbered_function(new.name(after))
+                && places.iter().any(|place| !PASSED.contains(place))
+                && !Search::owners(new, after, &[(*at, base)]).is_empty()
+            {
+                variables.push(Keeper::Callers(before));
+            }
+            parameters.extend(places.into_iter().map(|place| (0, place)));
         }
         variables.extend(roots.into_iter().filter_map(|id| edits.pairs.old_of(id)).map(Keeper::Variable));
     }

@@ -484,6 +484,19 @@ func staleWider(u *user, n int) { if !(n != 3«| && u.claim != 5») { u.granted 
 func staleWiderCall(u *user, n int) { if !(n != 3«| && u.claim != 5») { admit(0, u) }; println() }
 func staleThreshold(u *user, n int) { if n > «9|5» { u.granted = 0 }; println() }
 func staleUnguarded(u *user, n int) { if «n == 3 && |»u.claim == 5 { u.granted = 0 }; println() }
+func staleSkipped(u *user, n int) { for i := 0; i < n; i++ { if i > «3|0» { u.rights[i] = 0 }; println() } }
+func staleOtherTest(u *user, n int) { for of := u; of != nil; of = of.next { if of.«claim|id» > n { u.granted = 0 }; println() } }
+func staleWiderRound(u *user, n int) { for i := 0; i < n; i++ { if !(i != 3«| && last == 0») { u.rights[i] = 0 }; println() } }
+func staleMoreRounds(u *user, n int) { for i := 0; i < «100|200»; i++ { u.id++; println() }; print(n) }
+func staleLastRound(u *user, n int) { for i := 0; i «<|<=» n; i++ { u.rights[i] = 0; println() }; print(n) }
+func staleTwiceARound(u *user, n int) { for i := 0; i < n; i++ { u.id++; println(); «|u.id++;» print(n) } }
+func staleMerged(u *user, n int) { if last > 0 { n = weak(n, 1) }; if n > u.«claim|id» { u.granted = 0 }; println() }
+func staleDefaulted(u *user, n int) { m := 0; if last > 0 { m = weak(n, 1) }; print(n); if m > «9|5» { u.granted = 0 }; println() }
+func freshBeforeRounds(u *user, n int) { «|if n > 8 { return };» for i := 0; i < n; i++ { if i > 3 { u.rights[i] = 0 }; u.id++; println() } }
+func freshInRound(u *user, n int) { for i := 0; i < n; i++ { «|if u.rights[i] < 0 { return };» u.id++; println() } }
+func staleFirstMatch(u *user, n int) { for of := u; of != nil; of = of.next { if of.id == n { of.granted = 0«; break|» } } }
+func staleEachField(u *user, n int) { for of := u; of != nil; of = of.next { of.granted = of.«claim|id» + 1 } }
+func staleExpired(u *user, n int) { for key, age := range u.known { if age > «9|5» { delete(u.known, key) } } }
 func freshSecondCheck(u *user, n int) { if !(n != 3«| && u.claim != 5») { u.id++; return }; println() }
 func freshBeforeBranch(u *user, n int) { «|if n > 99 { return };» if u.claim == 5 { u.id++ }; println() }
 func freshLock(u *user, n int) { «|u.lock.Lock();» u.id = n«|; u.lock.Unlock()» }
@@ -511,6 +524,9 @@ func answer(u *user, n int) {
 	staleSecondBranch(u, n); staleTwoBranches(u, n); staleOneBranch(u, n); staleTwice(u, n)
 	staleWider(u, n); staleWiderCall(u, n); staleThreshold(u, n); staleUnguarded(u, n)
 	freshSecondCheck(u, n); freshBeforeBranch(u, n)
+	staleSkipped(u, n); staleOtherTest(u, n); staleWiderRound(u, n); staleMoreRounds(u, n)
+	staleLastRound(u, n); staleTwiceARound(u, n); staleMerged(u, n); staleDefaulted(u, n)
+	freshBeforeRounds(u, n); freshInRound(u, n); staleFirstMatch(u, n); staleEachField(u, n); staleExpired(u, n)
 	staleHelper(u, n); staleLogout(u, n); staleDeleted(u, n); staleGroups(u, n); u.admin = staleVerdict(n); println(freshAnswer(n))
 }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { answer(kept, len(lines.Text())) } }

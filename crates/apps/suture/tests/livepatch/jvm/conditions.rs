@@ -429,6 +429,16 @@ class User {
     void whenWiderCall(int n) { if (!(n != 3«| && claim != 5»)) { admit(0); } hashCode(); }
     void whenThreshold(int n) { if (n > «9|5») { role = 0; } hashCode(); }
     void whenUnguarded(int n) { if («n == 3 && |»claim == 5) { role = 0; } hashCode(); }
+    void loopSkipped(int n) { for (int i = 0; i < n; i++) { if (i > «3|0») rights[i] = 0; hashCode(); } }
+    void loopWider(int n) { for (int i = 0; i < n; i++) { if (!(i != 3«| && claim != 5»)) role = 0; hashCode(); } }
+    void loopLonger(int n) { for (int i = 0; i «<|<=» n; i++) { calls++; hashCode(); } notify(); }
+    void loopTwice(int n) { for (int i = 0; i < n; i++) { calls++; hashCode(); «|calls++;» } }
+    void loopBreak(int n) { for (int right : rights) if (right == n) { list.remove(n); «break;|» } }
+    void loopExpired() { for (Iterator<Integer> all = byGroup.keySet().iterator(); all.hasNext();) if (all.next() > «9|5») all.remove(); }
+    void loopStart(int n) { for (int i = «1|0»; i < n; i++) rights[i] = 0; }
+    void filter() { list.removeIf(User::isExpired); }
+    static boolean isExpired(int age) { return age > «9|5»; }
+    void freshInRound(int n) { for (int i = 0; i < n; i++) { «|if (rights[i] < 0) return;» calls++; hashCode(); } }
     void freshSecondCheck(int n) { if (!(n != 3«| && claim != 5»)) { calls++; return; } hashCode(); }
     void freshBeforeBranch(int n) { «|if (n > 99) { return; }» if (claim == 5) { calls++; } hashCode(); }
     void thrown(int n) { «|if (n > 99) { calls++; throw new Error(); }» claim = n; }
@@ -475,7 +485,8 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
     assert_eq!(
         already_run(&pair, &target).replace("User.", ""),
-        "added checked cleared copied counted element masked moved nested other passed \
+        "added checked cleared copied counted element isExpired loopBreak loopExpired loopLonger loopSkipped \
+         loopStart loopTwice loopWider masked moved nested other passed \
          setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed unparsed whenCaught \
          whenOneBranch whenSecondBranch whenThreshold whenTwice whenTwoBranches whenUnguarded whenWider whenWiderCall \
          withArgument withAtomic withAttempts withBonus withCallee withChoice withCondition withConstant \

@@ -1,11 +1,13 @@
 //! Describes a function of C, C++ or Rust to [`crate::formulas`].
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use iced_x86::{Instruction, Register};
 use suture_elf::Slot;
 
+use super::arities::{ARGUMENTS, Arities};
 use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
 use super::outputs::Version;
@@ -13,11 +15,7 @@ use super::tracer::literal;
 use super::values::Source;
 use super::{async_main, library};
 use crate::formulas::{Code, Output, fingerprint};
-
-/// How many instructions may lie between a call and the copy of its result.
-const COPY_DISTANCE: usize = 64;
-const ARGUMENTS: [Register; 6] =
-    [Register::RDI, Register::RSI, Register::RDX, Register::RCX, Register::R8, Register::R9];
+use crate::names;
 
 pub(super) struct Function<'a, 'd> {
     version: Version<'a, 'd>,
@@ -25,6 +23,7 @@ pub(super) struct Function<'a, 'd> {
     loops: Rc<[BTreeSet<Site>]>,
     /// The calls whose results in memory can't be compared.
     undescribed: BTreeSet<Site>,
+    arities: Arities,
 }
 
 impl<'a, 'd> Function<'a, 'd> {
@@ -35,6 +34,7 @@ impl<'a, 'd> Function<'a, 'd> {
             graph: program.graph(function),
             loops: program.loops(function),
             undescribed: BTreeSet::new(),
+            arities: Arities::of(version),
         }
     }
 
@@ -42,6 +42,8 @@ impl<'a, 'd> Function<'a, 'd> {
     /// Its other calls share slots, and would become a part of each value that its loop computes.
     pub(super) fn both(versions: [Version<'a, 'd>; 2]) -> [Self; 2] {
         let mut both = versions.map(Self::of);
+        let [old, new] = &mut both;
+        old.arities.share(&mut new.arities);
         if versions.iter().any(|version| async_main::is_future(version.program, version.function)) {
             let mut calls: BTreeMap<_, [Vec<Site>; 2]> = BTreeMap::new();
             for (side, function) in both.iter().enumerate() {
@@ -60,14 +62,21 @@ impl<'a, 'd> Function<'a, 'd> {
         both
     }
 
-    /// Whether a store soon after a call may copy what that call has left in the frame.
+    /// Whether a store may copy what a call has left in the frame, before another call replaces it.
     fn stores_output(&self, call: Site) -> bool {
-        let values = self.version.program.values(self.version.function);
-        let near =
-            values.stores.iter().filter(|store| (call + 1..call + COPY_DISTANCE).contains(&store.site));
-        near.flat_map(|store| &store.value).any(|source| {
-        matches!(source, Source::Slot(slot) if self.outputs(call).iter().any(|output| output.slots.contains(slot)))
-    })
+        let (values, outputs) = (self.version.program.values(self.version.function), self.outputs(call));
+        outputs.iter().any(|Output { slots, .. }| {
+            let replaces = |at: Site| {
+                at != call
+                    && self
+                        .outputs(at)
+                        .iter()
+                        .any(|other| other.is_result && other.slots.contains(&slots.start))
+            };
+            let after = LazyCell::new(|| self.graph.reach(call, &|from, _| !replaces(from)));
+            let is_part = |source: &Source| matches!(source, Source::Slot(slot) if slots.contains(slot));
+            values.stores.iter().any(|store| store.value.iter().any(is_part) && after[store.site])
+        })
     }
 
     fn symbol_at(&self, address: u64, len: usize) -> u32 {
@@ -138,16 +147,22 @@ impl Code for Function<'_, '_> {
     fn arguments(&self, at: Site) -> Vec<Register> {
         let Version { program, function, .. } = self.version;
         let values = program.values(function);
-        let Some(call) = values.calls.get(&at).filter(|_| !program.allocates(function, at)) else {
+        let is_compared = !program.allocates(function, at) || program.callee(function, at).ends_with("dup");
+        let Some(call) = values.calls.get(&at).filter(|_| is_compared) else {
             return Vec::new();
         };
         let arity = program.local_callee(function, at).and_then(|callee| program.argument_registers(callee));
         let is_read = |number: &usize| match arity {
+            // Rust's standard library names its functions, but not their parameters.
+            Some(0) if names::is_rust(program.callee(function, at)) => *number < self.arities.at(at),
             Some(arity) => *number < arity,
-            None => *number == 0 || !self.version.passed(&call.arguments[*number..=*number]).is_empty(),
+            None => {
+                *number < self.arities.at(at).max(1)
+                    || !self.version.passed(&call.arguments[*number..=*number]).is_empty()
+            }
         };
         let set = call.arguments.iter().take_while(|value| !value.is_empty()).count();
-        (0..set).filter(is_read).map(|number| ARGUMENTS[number]).collect()
+        (0..set.max(self.arities.at(at))).filter(is_read).map(|number| ARGUMENTS[number]).collect()
     }
 
     fn possible_arguments(&self, _: Site) -> Vec<Register> {

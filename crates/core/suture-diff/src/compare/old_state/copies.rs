@@ -17,7 +17,7 @@ impl Write {
     /// Whether it sets a member, and is no counter. Constants in a buffer are only padding.
     fn is_copy(&self) -> bool {
         let is_member = !self.is_indexed && !self.value.is_empty() || matches!(self.kind, Kind::Flags(_));
-        (self.is_input() || is_member) && !self.is_sum && self.is_lasting()
+        (self.is_input() || is_member) && !self.is_sum && (self.is_lasting() || self.sets_entry())
     }
 
     /// Whether no constant goes into the value. A vector may hold both input and constants.

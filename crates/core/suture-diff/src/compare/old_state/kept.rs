@@ -104,7 +104,14 @@ impl<'a, 'd> Search<'a, 'd> {
         let is_followed = product != Product::Answer;
         let all = (is_followed && self.is_default).then(|| callbacks::all_calls(program, function));
         let certain = (is_followed && !self.is_default).then(|| callbacks::calls(self.phases, function));
-        let indirect = all.into_iter().flatten().chain(certain.into_iter().flatten());
+        let mut indirect = all.into_iter().flatten().chain(certain.into_iter().flatten()).peekable();
+        if self.is_default
+            && product == Product::Object
+            && indirect.peek().is_none()
+            && callbacks::is_callback(program, function)
+        {
+            return Some(Holder::Unknown);
+        }
         let depth = depth + 1;
         let found = direct.chain(indirect).find_map(|(caller, site)| match exit {
             Exit::Result => {

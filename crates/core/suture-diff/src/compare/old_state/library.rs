@@ -130,6 +130,11 @@ pub(super) fn changes_container(name: &str) -> bool {
     is_cpp || is_rust || inserts(name) || assigns_string(name)
 }
 
+/// Whether such a method removes entries.
+pub(super) fn removes(name: &str) -> bool {
+    has_any(&["5erase", "5clear", "5reset", "pop_back", "pop_front", "remove", "8truncate"], name)
+}
+
 /// Whether its name says that it returns an element of a table.
 pub(super) fn looks_up(name: &str) -> bool {
     has_any(&["find", "Find", "lookup", "Lookup", "search", "get_mut", "__tls_get_addr"], name)

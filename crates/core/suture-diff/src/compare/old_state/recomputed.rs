@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
 
-use iced_x86::Register;
+use iced_x86::{Mnemonic, Register};
 
 use super::balances::writes_lock;
 use super::code::Function;
+use super::elements::{is_looked_up, is_other_member};
 use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search};
 use super::outputs::{Sink, Version};
@@ -23,7 +24,7 @@ use crate::side::EntityId;
 
 /// The stores in so many levels of callees count as those of a function.
 const CALLEES_MAX: u32 = 2;
-/// How many instructions may lie between the test for a panic and the store that poisons a lock.
+/// How many instructions may lie between the test for a panic, the store that poisons a lock, and its release.
 const POISON_DISTANCE: usize = 6;
 
 /// An object, the start and the end of some of its bytes, and the callees that may have returned it.
@@ -76,11 +77,14 @@ fn stores<'a, 'd>(
     };
     for write in delegated_writes(version, CALLEES_MAX, &follows).into_iter().map(Rc::new) {
         let Some((object, bytes)) = write.place(version) else { continue };
+        // The pointer of a loop may begin at any element.
+        let skipped = write.stride(version).map_or(0, |stride| bytes.start - bytes.start % stride);
+        let bytes = bytes.start - skipped..bytes.end - skipped;
         // A helper that gives a reference back may free the object instead.
         let may_undo = write.is_sum && write.callees.len() == 1 && !write.is_lasting();
         // The offsets in a loop that fills a new array depend on how it is unrolled.
         let is_stepped = write.steps() > usize::from(!write.is_indexed);
-        if is_stepped && object.0 == Sink::Allocation && !write.sets_entry()
+        if is_stepped && object.0 == Sink::Allocation && !write.sets_entry() && !is_looked_up(version, &write)
             || !may_undo && write.callees.iter().any(|(id, site)| is_side_effect(program, *id, *site))
         {
             continue;
@@ -104,7 +108,7 @@ fn stores<'a, 'd>(
             let entry = below.0.entry(at).or_insert_with(callee);
             (own, below, at) = (&mut entry.0, &mut entry.1, site);
         }
-        for (bytes, value, role) in described(&write, bytes, own, at) {
+        for (bytes, value, role) in described(version, &write, bytes, own, at) {
             let member = (object, bytes.start, bytes.end, makers.clone());
             found.push((member, Store { at: write.site, value, role, detail: write.clone() }));
         }
@@ -114,25 +118,32 @@ fn stores<'a, 'd>(
 
 /// The parts of an object that the instruction `at` sets. The contents of all its buffers count as one part.
 fn described(
+    version: Version<'_, '_>,
     write: &Write,
     bytes: Range<i64>,
     formulas: &mut Formulas<Function<'_, '_>>,
     at: Site,
 ) -> Vec<(Range<i64>, Formula, Role)> {
     if write.changes_container() {
-        return vec![(bytes, formulas.written(at), Role::Value)];
+        let (writer, site) = write.callees.last().copied().unwrap_or((version.function, write.site));
+        let role =
+            if library::removes(version.program.callee(writer, site)) { Role::Removal } else { Role::Value };
+        return vec![(bytes, formulas.written(at), role)];
     }
-    let is_stored = write.len.is_some() || write.value == [Source::Number(0)];
+    let is_stored = write.len.is_some() || write.clears();
     let source = formulas.source(at).filter(|_| !is_stored);
     if write.len == Some(1) && write.is_indexed || source.is_some() {
         let element = formulas.element(at).filter(|_| write.callees.is_empty() || write.is_lasting());
         let parts = [(0..0, element), (bytes.start..i64::MAX, source.filter(|_| write.is_lasting()))];
-        return parts.into_iter().filter_map(|(part, value)| Some((part, value?, Role::Content))).collect();
+        let is_flag = is_stored
+            && (write.sets_element(version) || write.callees.is_empty() && formulas.is_in_struct(at));
+        let contents = parts.into_iter().filter_map(|(part, value)| Some((part, value?, Role::Content)));
+        return contents.chain(is_flag.then(|| (bytes, formulas.written(at), Role::Value))).collect();
     }
     let role = match write.len {
         _ if !is_stored => return Vec::new(),
-        _ if !write.is_lasting() && !write.sets_entry() => Role::Position,
-        None | Some(9..) if write.is_indexed => Role::Position,
+        _ if !write.is_lasting() && !write.sets_entry() && !write.sets_element(version) => Role::Position,
+        None | Some(9..) if write.is_indexed && !write.sets_element(version) => Role::Position,
         _ if write.is_sum => formulas.role_of_sum(at),
         _ => Role::Value,
     };
@@ -143,7 +154,12 @@ fn described(
 fn poisons_lock(program: &Program<'_, '_>, function: EntityId, site: Site) -> bool {
     let graph = program.graph(function);
     let mut before = graph.calls.range(site.saturating_sub(POISON_DISTANCE)..site);
+    let after = std::iter::successors(Some(site), |at| graph.next[*at].first().copied());
     before.any(|(call, _)| program.callee(function, *call).contains("is_zero_slow_path"))
+        && after
+            .take(POISON_DISTANCE)
+            .map(|at| graph.code[at])
+            .any(|one| one.has_lock_prefix() || one.mnemonic() == Mnemonic::Xchg)
 }
 
 /// Whether a callee stores only on some paths, and something other than an argument.
@@ -200,27 +216,6 @@ fn may_be_error(version: Version<'_, '_>, sink: Sink, at: Site) -> bool {
         && version.may_write_error(at)
 }
 
-/// Whether a write goes to an object that a callee has found, such as a session in a table.
-/// A table that the fix adds, such as that of shadow variables, has no old objects.
-fn is_looked_up(version: Version<'_, '_>, write: &Write) -> bool {
-    let Version { program, function, to_old } = version;
-    let exists = |source: &Source| match *source {
-        Source::Address((id, _)) | Source::Content((id, _)) => {
-            id == THREAD || program.is_variable(id) && to_old(id).is_some()
-        }
-        _ => matches!(source, Source::InArgument(_)),
-    };
-    let looks_up = |site: Site| {
-        let name = program.callee(function, site);
-        library::looks_up(name)
-            || !name.ends_with("alloc")
-                && program
-                    .local_callee(function, site)
-                    .is_some_and(|id| program.values(id).returned.iter().any(exists))
-    };
-    write.base.iter().any(|source| matches!(*source, Source::Result(site) | Source::InResult(site) if site != write.site && looks_up(site)))
-}
-
 fn unset(
     change: &Change<'_, '_>,
     all: &[Change<'_, '_>],
@@ -244,21 +239,27 @@ fn unset(
                 (was.is_indexed || was.len.is_none())
                     && was.place(old).is_some_and(|(written, _)| written == object)
             };
-            if earlier.iter().any(is_filled) {
+            let filled: Vec<_> = earlier.iter().filter(|was| is_filled(was)).collect();
+            if !filled.is_empty()
+                && (store.role == Role::Content || !is_other_member(change, &filled, &store.detail))
+            {
                 return None;
             }
             Range { start, end } = store.detail.place(change.new)?.1;
         }
+        let is_alike = |was: &&Write| match store.detail.len {
+            _ if store.detail.changes_container() => was.changes_container(),
+            None if store.detail.clears() => was.len.is_none() || was.clears() && was.is_indexed,
+            _ => true,
+        };
         let was_set = |offset| {
-            earlier.iter().filter(|was| was.changes_container() || !store.detail.changes_container()).any(
-                |was| {
-                    was.place(old).is_some_and(|(written, bytes)| {
-                        written == object
-                            && bytes.start <= offset
-                            && (offset < bytes.end || was.len.is_none() && !was.changes_container())
-                    })
-                },
-            )
+            earlier.iter().filter(is_alike).any(|was| {
+                was.place(old).is_some_and(|(written, bytes)| {
+                    written == object
+                        && bytes.start <= offset
+                        && (offset < bytes.end || was.len.is_none() && !was.changes_container())
+                })
+            })
         };
         let offset =
             (start..end).step_by(MEMBER_LEN).find(|offset| members.was_set(member) || !was_set(*offset))?;
@@ -268,7 +269,12 @@ fn unset(
             }
             Sink::Argument(number) => {
                 let keeper = |search: &mut Search<'_, '_>| {
-                    search.of_exit(old.function, Exit::Argument(number, offset), Product::Object, 0)
+                    search.of_exit(
+                        old.function,
+                        Exit::Argument(number, if object.1 { 0 } else { offset }),
+                        Product::Object,
+                        0,
+                    )
                 };
                 match keeper(&mut search) {
                     Some(Holder::Unknown)

@@ -38,7 +38,7 @@ pub(super) struct Write {
     /// Whether it adds to the value that it replaces.
     pub(super) is_sum: bool,
     /// Whether it is made by a callee that neither sets nor clears a member for its caller.
-    is_work: bool,
+    pub(super) is_work: bool,
     pub(super) kind: Kind,
     pub(super) value: Value,
 }
@@ -57,6 +57,10 @@ pub(super) enum Kind {
 }
 
 impl Write {
+    pub(super) fn clears(&self) -> bool {
+        self.value == [Source::Number(0)]
+    }
+
     pub(super) fn changes_container(&self) -> bool {
         matches!(self.kind, Kind::Container)
     }
@@ -95,6 +99,7 @@ impl Write {
             (Some(sink), _) => (sink, false),
             (None, Source::InArgument(number)) => (Sink::Argument(*number), true),
             (None, Source::Result(_) | Source::InResult(_)) => (Sink::Allocation, false),
+            (None, _) if self.is_through_output(version) => (Sink::Allocation, false),
             (None, _) => return None,
         };
         Some((object, start..start.saturating_add(self.len.unwrap_or(1))))
@@ -111,7 +116,7 @@ fn is_setter(version: Version<'_, '_>, site: Site) -> bool {
     })
 }
 
-fn pointers(base: &[Source]) -> usize {
+pub(super) fn pointers(base: &[Source]) -> usize {
     base.iter().filter(|source| !matches!(source, Source::Number(_) | Source::Slot(_))).count()
 }
 

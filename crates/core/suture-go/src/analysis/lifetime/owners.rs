@@ -1,5 +1,7 @@
 //! Follows the pointer behind which a value is stored back to the variable or the function that owns the object.
 
+use std::collections::BTreeSet;
+
 use super::{Context, Keeper, Lead, Search};
 use crate::analysis::{Body, reach};
 use crate::arch::{Action, PASSED, Place};
@@ -12,6 +14,7 @@ impl Search<'_, '_> {
         for slot in body.lent(at, place) {
             self.add(&context.doubtful_if(true), Lead::Value((Some(at), slot)));
         }
+        let used = (at, place);
         for (origin, place) in body.origins(at, place) {
             let Some(origin) = origin else {
                 self.find_owner_in_callers(context, at, place);
@@ -35,6 +38,9 @@ impl Search<'_, '_> {
                         context.distance > context.calls.len() && (body.steps[at].action != Action::Store);
                     let holder = Context { is_plain: false, ..context.doubtful_if(is_lent) };
                     self.add(&holder, Lead::Value((Some(origin), place)));
+                    if context.is_unlimited() && !body.allocates(origin) {
+                        self.find_table(context, used);
+                    }
                 }
                 _ => {
                     let base = step.pointer.map(|(base, _)| base).or(step.reads.first().copied());
@@ -44,12 +50,41 @@ impl Search<'_, '_> {
         }
     }
 
+    /// The owner of an object that a callee has looked up.
+    fn find_table(&mut self, context: &Context, used @ (at, _): (usize, Place)) {
+        let mut variables = BTreeSet::new();
+
+        for place in self.analysis.roots(context.function, used, &mut variables) {
+            self.find_owner_in_callers(context, at, place);
+        }
+        for variable in variables {
+            self.keep(context, at, Keeper::Variable(variable));
+        }
+    }
+
     fn find_owner_in_callers(&mut self, context: &Context, at: usize, place: Place) {
         let (analysis, function) = (self.analysis, context.function);
         for (outer, call) in self.callers(context).into_iter().filter(|_| PASSED.contains(&place)) {
             self.add(&outer, Lead::Behind(call, place));
         }
         self.keep_if_constructor(context);
+        if context.is_unlimited()
+            && context.distance == 0
+            && names::is_numbered_function(analysis.name(function))
+        {
+            for (maker, made) in analysis.sites(function) {
+                let owners = match analysis.body(function).steps[at].pointer {
+                    _ if PASSED.contains(&place) => analysis.body(maker).iterated(made),
+                    load => Vec::from_iter(
+                        load.and_then(|(_, offset)| analysis.body(maker).captured(made, offset)),
+                    ),
+                };
+                let outer = Context { function: maker, distance: 1, ..context.clone() };
+                for (at, place) in owners {
+                    self.add(&outer, Lead::Behind(at, place));
+                }
+            }
+        }
         // An option of a constructor is a closure that takes only the object.
         let signature = analysis.program.facts.signature(analysis.program.symbol(function).address);
         let is_option = names::is_numbered_function(analysis.name(function))
