@@ -28,6 +28,8 @@ pub(crate) struct Body<'d> {
     /// The distance from its stack pointer to that of its caller.
     frame_size: u64,
     loans: Vec<Loan>,
+    /// The calls that put an element of a container into a slot.
+    filled: Vec<(usize, Place)>,
 }
 
 /// A field in code: its offset, its target, and the offset in that.
@@ -80,12 +82,21 @@ impl<'d> Body<'d> {
             targets.push(target.map(|id| (id, program.symbol(id).name)));
         }
         let (next, previous) = (vec![Vec::new(); steps.len()], vec![Vec::new(); steps.len()]);
-        let mut body = Self { steps, targets, offsets, next, previous, frame_size, loans: Vec::new() };
+        let mut body = Self {
+            steps,
+            targets,
+            offsets,
+            next,
+            previous,
+            frame_size,
+            loans: Vec::new(),
+            filled: Vec::new(),
+        };
         body.connect();
         body.ignore_stack_growth();
         body.add_small_fields();
         body.pass_messages();
-        body.fill_elements();
+        body.filled = body.filled_slots();
         body.loans = loans::find(program, &body);
         body
     }
@@ -272,6 +283,15 @@ impl<'d> Body<'d> {
 
     /// The origins of the value that a step finds in a place. Copies are skipped.
     pub(crate) fn origins(&self, at: usize, place: Place) -> Vec<Origin> {
+        self.find_origins(at, place, &[])
+    }
+
+    /// The same, but an element of a container comes from the call that has put it into the frame.
+    pub(super) fn object_origins(&self, at: usize, place: Place) -> Vec<Origin> {
+        self.find_origins(at, place, &self.filled)
+    }
+
+    fn find_origins(&self, at: usize, place: Place, filled: &[(usize, Place)]) -> Vec<Origin> {
         let (mut found, mut copies, mut visited) = (Vec::new(), vec![(at, place)], Visited::default());
         while let Some((at, place)) = copies.pop() {
             let (seen, mut open) = (visited.of(place, self), vec![at]);
@@ -283,7 +303,9 @@ impl<'d> Body<'d> {
                     let step = &self.steps[before];
                     match () {
                         () if std::mem::replace(&mut seen[before], true) => {}
-                        () if !self.overwrites(before, place) => open.push(before),
+                        () if !self.overwrites(before, place) && !filled.contains(&(before, place)) => {
+                            open.push(before);
+                        }
                         () if step.action == Action::Copy => {
                             copies.extend(step.sources_of(place).map(|from| (before, from)));
                         }

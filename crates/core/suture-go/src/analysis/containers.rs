@@ -6,11 +6,10 @@ use crate::names;
 
 impl Body<'_> {
     /// The runtime writes a message into the frame. It also puts the pointers to the key and the value of a map there.
-    pub(super) fn fill_elements(&mut self) {
-        for at in self.calls().collect::<Vec<_>>() {
-            let slots = self.elements(at).into_iter().filter_map(|(_, slot)| slot).map(Place::Slot);
-            self.steps[at].writes.extend(slots);
-        }
+    pub(super) fn filled_slots(&self) -> Vec<(usize, Place)> {
+        let slots =
+            |at| self.elements(at).into_iter().filter_map(move |(_, slot)| Some((at, Place::Slot(slot?))));
+        self.calls().flat_map(slots).collect()
     }
 
     /// The containers of a call, each with the slot that gets its element, unless that is a result.

@@ -30,7 +30,8 @@ impl Analysis<'_, '_> {
     ) -> BTreeSet<Place> {
         let (body, mut parameters, mut seen) = (self.body(function), BTreeSet::new(), BTreeSet::new());
         while let Some((user, used)) = open.pop() {
-            for (origin, place) in body.origins(user, used).into_iter().filter(|origin| seen.insert(*origin))
+            for (origin, place) in
+                body.object_origins(user, used).into_iter().filter(|origin| seen.insert(*origin))
             {
                 let Some(at) = origin else {
                     parameters.insert(place);

@@ -15,7 +15,7 @@ impl Search<'_, '_> {
             self.add(&context.doubtful_if(true), Lead::Value((Some(at), slot)));
         }
         let used = (at, place);
-        for (origin, place) in body.origins(at, place) {
+        for (origin, place) in body.object_origins(at, place) {
             let Some(origin) = origin else {
                 self.find_owner_in_callers(context, at, place);
                 continue;
