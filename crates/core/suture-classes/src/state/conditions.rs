@@ -121,18 +121,13 @@ fn paths(program: &Program<'_>, flow: &Flow<'_>, handlers: &[Handler]) -> Paths 
             _ => {}
         }
         if targets.len() > 1 {
-            let operands = digest(arguments(program, flow, place, None));
-            let subject = (!advances[place]).then_some(operands);
+            let subject = (!advances[place]).then(|| digest(arguments(program, flow, place, None)));
             let condition = |side| Condition {
                 subject,
                 test: outcome(instruction, side),
                 is_exact: is_test && subject.is_some(),
             };
-            // They tell where a position begins, and how it advances.
-            let nodes = (0..flow.operands[place].len()).flat_map(|slot| flow.operand(place, slot));
-            let sources: BTreeSet<_> =
-                nodes.filter_map(|node| flow.instructions.get(node)).map(shallow).collect();
-            let test = if is_test { digest((operands, sources, outcome(instruction, 0) | 1)) } else { 0 };
+            let test = if is_test { tested(program, flow, place) } else { 0 };
             let operations = Operations { direct: test, merged: test };
             branches.push(Branch {
                 at: place,
@@ -143,6 +138,21 @@ fn paths(program: &Program<'_>, flow: &Flow<'_>, handlers: &[Handler]) -> Paths 
         next.push(targets);
     }
     Paths::new(Outline { successors: &next, entry: 0, exits, branches, work, results })
+}
+
+/// A fingerprint of a test. The variable of a loop counts by its start and its step, whether or not it is an index.
+fn tested(program: &Program<'_>, flow: &Flow<'_>, branch: usize) -> u64 {
+    let operand = |slot| {
+        let nodes = flow.operand(branch, slot);
+        let sources = nodes.iter().filter_map(|node| flow.instructions.get(*node));
+        if sources.clone().any(|source| matches!(source, Instruction::Increment(..))) {
+            digest(sources.map(shallow).collect::<BTreeSet<_>>())
+        } else {
+            digest(Origin::of(program, flow, branch, slot, None))
+        }
+    };
+    let operands: Vec<_> = (0..flow.operands[branch].len()).map(operand).collect();
+    digest((operands, outcome(&flow.instructions[branch], 0) | 1))
 }
 
 /// The opcodes of jumps come in pairs that negate each other.
