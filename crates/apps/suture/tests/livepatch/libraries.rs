@@ -128,8 +128,8 @@ fn cpp(compiler: &str) {
         let mut last_kind = |text: &'static str| std::mem::replace(&mut last, text);
         if is_new {
             assert_eq!(target.ask("d5"), "fixed square 26, circle 75");
-            assert_eq!(target.ask("k0"), format!("new 6Square after {}", last_kind("6Square")));
-            assert_eq!(target.ask("k1"), format!("new round after {} circle 12", last_kind("round")));
+            assert_eq!(target.ask("k0"), format!("new 6Square after {}", last_kind("square")));
+            assert_eq!(target.ask("k1"), format!("new round after {} circle 12", last_kind("other")));
             for _ in 0..20 {
                 assert_eq!(target.ask("r12"), "the host caught old 12", "thrown by new code");
                 assert_eq!(target.ask("r17"), "the host caught denied 17", "by a class that is new");
