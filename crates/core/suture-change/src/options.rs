@@ -6,6 +6,7 @@ use crate::critical::Marks;
 use serde::{Deserialize, Serialize};
 use suture_delta::format::DeltaId;
 use suture_delta::model::Delta;
+use suture_delta::report::AlreadyRun;
 
 /// The action for a writable object whose initial value changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +23,7 @@ pub enum DataAction {
 pub struct Options {
     /// What the builder has done to the source of a Go fix, for the report.
     pub notes: Vec<String>,
-    /// Decisions on writable objects, by symbol or demangled name.
+    /// Decisions on writable objects and on the old results of functions, by symbol or demangled name.
     pub data: BTreeMap<String, DataAction>,
     /// Objects and functions whose differences mean nothing, such as build times.
     pub ignored_symbols: BTreeSet<String>,
@@ -41,6 +42,19 @@ pub struct Options {
     pub marks: Marks,
     /// File names of the two builds, without directories.
     pub names: (String, String),
+}
+
+impl Options {
+    /// Adds a function to those that are `listed`, or to the `notes` if the author keeps its old results. It appears once.
+    pub fn list_old_results(&self, run: AlreadyRun, listed: &mut Vec<AlreadyRun>, notes: &mut Vec<String>) {
+        let start = format!("the author keeps the old results of {},", run.function);
+        if self.data.get(&run.function) != Some(&DataAction::Keep) {
+            let is_known = listed.iter().any(|known| known.function == run.function);
+            listed.extend((!is_known).then_some(run));
+        } else if !notes.iter().any(|note| note.starts_with(&start)) {
+            notes.push(format!("{start} which {}", run.why));
+        }
+    }
 }
 
 /// A base patch: one that is already applied when the new patch arrives.

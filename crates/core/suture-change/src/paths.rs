@@ -4,6 +4,7 @@
 //! passes a guard, so a path of the other version that passes none is new.
 
 mod loops;
+mod order;
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,8 +13,6 @@ use self::loops::Loop;
 
 /// So many nested conditions are compared.
 const LEVELS_MAX: usize = 3;
-/// More steps in a row count as a loop.
-const REPEATS_MAX: usize = 8;
 
 /// One side of a branch. Its fingerprints are the same in all builds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -127,6 +126,19 @@ impl Paths {
         if was.is_empty() || is.is_empty() {
             return false;
         }
+        // An instruction that always runs hides the guards of the others, so each in a row is compared alone too.
+        let is_hidden = || {
+            let (before, after) = (self.turns(was), new.turns(is));
+            before.len() > 1
+                && before.len() == after.len()
+                && before.iter().zip(&after).any(|(was, is)| self.has_other_guards(was, new, is, effect))
+        };
+        self.has_other_guards(was, new, is, effect)
+            || effect == Effect::Sum && is.len() != was.len() && self.has_other_repeats(was, new, is)
+            || was.len() > 1 && is_hidden()
+    }
+
+    fn has_other_guards(&self, was: &[usize], new: &Self, is: &[usize], effect: Effect) -> bool {
         let (before, after) = (self.nested_guards(was), new.nested_guards(is));
         let has_fewer = is.len() < was.len() || after.first().map(Vec::len) < before.first().map(Vec::len);
         let is_unknown = |edge: &Edge| self.count(&new.conditions[edge]) == 0;
@@ -140,16 +152,22 @@ impl Paths {
                 && !self.is_check(*edge, was)
         };
         let is_retested = |(old, own): (&Vec<_>, &Vec<_>)| {
-            self.retested(old, new, own).into_iter().any(|edge| !self.is_check(edge, was))
+            // A parser that searched for a delimiter may now reject input that doesn't start with one.
+            let is_demanded = |(block, _): Edge| {
+                self.is_looped(block)
+                    && after[0].iter().all(|edge| !new.is_looped(edge.0) && new.is_check(*edge, is))
+            };
+            self.retested(old, new, own)
+                .into_iter()
+                .any(|edge| !self.is_check(edge, was) && !is_demanded(edge))
         };
         self.recognisable(&before).any(|guards| new.avoids(self, guards, is))
-            || (has_fewer || effect == Effect::Sum)
+            || (has_fewer || effect != Effect::Input)
                 && new.recognisable(&after).any(|guards| self.avoids(new, guards, was))
             || effect != Effect::Input
                 && (before.iter().flatten().any(is_replaced)
                     || before.iter().zip(&after).any(is_retested)
                     || self.has_other_rounds(was, new, is))
-            || effect == Effect::Sum && is.len() != was.len() && self.has_other_repeats(was, new, is)
     }
 
     /// The edges among `was` whose places the `new` version has given to other tests, unless all of those are exact.
@@ -207,10 +225,6 @@ impl Paths {
             let found = reached(&self.next, vec![self.entry], is_open);
             targets.iter().any(|block| found[*block])
         };
-        let rejects = |edge: &Edge| {
-            other.count(&self.conditions[edge]) < self.count(&self.conditions[edge])
-                && self.is_check(*edge, sites)
-        };
         // A compiler may lead past a test of an unknown subject, so the new path must have a new condition.
         let is_added =
             |edge: &Edge| self.conditions[edge].is_exact && other.count(&self.conditions[edge]) == 0;
@@ -218,31 +232,13 @@ impl Paths {
             && gets_there(&[])
             && (conditions.iter().all(|one| one.is_exact || one.subject.is_some())
                 || self.guards(&targets).iter().any(is_added))
-            && gets_there(&self.guards(&targets).into_iter().filter(rejects).collect::<Vec<_>>())
-    }
-
-    /// Whether one instruction can run after another.
-    pub fn follows(&self, earlier: usize, later: usize) -> bool {
-        let [from, to] = [earlier, later].map(|at| self.block_of[at]);
-        from == to && earlier < later || reached(&self.next, self.next[from].clone(), |_| true)[to]
-    }
-
-    /// How many of these instructions one call can run in a row, before it gets to one of the blocks `ends`.
-    fn repeats(&self, sites: &[usize], ends: &[usize]) -> usize {
-        let later = |earlier: &Vec<usize>| {
-            let starts = earlier
-                .iter()
-                .flat_map(|at| self.next[self.block_of[*at]].clone())
-                .filter(|block| !ends.contains(block))
-                .collect();
-            let after = reached(&self.next, starts, |(block, side)| !ends.contains(&self.next[block][side]));
-            let follows = |at: &usize| {
-                after[self.block_of[*at]]
-                    || earlier.iter().any(|one| one < at && self.block_of[*one] == self.block_of[*at])
-            };
-            Some(sites.iter().copied().filter(follows).collect::<Vec<_>>()).filter(|found| !found.is_empty())
-        };
-        std::iter::successors(Some(sites.to_vec()), later).take(REPEATS_MAX).count()
+            && gets_there(
+                &self
+                    .guards(&targets)
+                    .into_iter()
+                    .filter(|edge| self.is_new_check(other, *edge, sites))
+                    .collect::<Vec<_>>(),
+            )
     }
 
     fn blocks(&self, sites: &[usize]) -> BTreeSet<usize> {
@@ -265,6 +261,22 @@ impl Paths {
             leading[to] && !can_avoid(to) && can_avoid(block)
         };
         self.conditions.keys().copied().filter(is_guard).collect()
+    }
+
+    /// The branches that decide last whether some instructions run.
+    pub fn tests(&self, sites: &[usize]) -> Vec<usize> {
+        let end = |(block, _): Edge| self.block_of.partition_point(|own| *own <= block) - 1;
+        self.guards(&self.blocks(sites)).into_iter().map(end).collect()
+    }
+
+    /// Whether some instructions depend on a check that the `old` version lacks.
+    pub fn are_checked(&self, old: &Self, sites: &[usize]) -> bool {
+        self.guards(&self.blocks(sites)).into_iter().any(|edge| self.is_new_check(old, edge, sites))
+    }
+
+    fn is_new_check(&self, other: &Self, edge: Edge, sites: &[usize]) -> bool {
+        other.count(&self.conditions[&edge]) < self.count(&self.conditions[&edge])
+            && self.is_check(edge, sites)
     }
 
     /// Whether an edge changes the result, or skips work other than that at `sites`.

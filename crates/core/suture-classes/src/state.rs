@@ -18,6 +18,7 @@ mod origins;
 mod products;
 mod program;
 mod results;
+mod rounds;
 mod writes;
 
 use suture_classfile::access::{FINAL, STATIC};

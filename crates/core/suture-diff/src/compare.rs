@@ -103,6 +103,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     if refusals.is_empty() {
         let found =
             old_state::compare(&same, &mut work.changed, &overwritten, &layouts.transient.users, options);
+        report.notes.extend(found.notes);
         (report.already_run, refusals) = (found.already_run, found.refusals);
     }
     let base = if options.below.is_empty() || !refusals.is_empty() {

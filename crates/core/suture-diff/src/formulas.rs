@@ -7,6 +7,7 @@
 mod definitions;
 mod loops;
 mod members;
+mod order;
 mod outline;
 
 use std::collections::BTreeSet;

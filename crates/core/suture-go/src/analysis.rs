@@ -18,8 +18,10 @@ mod startup;
 mod test_hooks;
 
 use std::cell::RefCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::rc::Rc;
+
+use rustc_hash::FxHashMap;
 
 use crate::arch::{Action, Place};
 use crate::link_map::{Id, Kind};
@@ -34,12 +36,12 @@ pub(crate) use startup::Root;
 
 pub(crate) struct Analysis<'p, 'd> {
     pub(crate) program: &'p Program<'p, 'd>,
-    bodies: RefCell<HashMap<Id, Rc<Body<'d>>>>,
-    serving: RefCell<HashMap<Id, Rc<BTreeSet<usize>>>>,
+    bodies: RefCell<FxHashMap<Id, Rc<Body<'d>>>>,
+    serving: RefCell<FxHashMap<Id, Rc<BTreeSet<usize>>>>,
     /// The methods that each function calls through interfaces.
-    methods: HashMap<Id, Vec<&'d str>>,
-    runs: RefCell<HashMap<Id, startup::Runs>>,
-    goroutines: RefCell<HashMap<Id, bool>>,
+    methods: FxHashMap<Id, Vec<&'d str>>,
+    runs: RefCell<FxHashMap<Id, startup::Runs>>,
+    goroutines: RefCell<FxHashMap<Id, bool>>,
     dispatch: dispatch::Dispatch<'d>,
     /// The functions whose values a search has not followed to their end.
     pub(crate) unfinished: RefCell<BTreeSet<&'d str>>,
@@ -47,7 +49,7 @@ pub(crate) struct Analysis<'p, 'd> {
 
 impl<'p, 'd> Analysis<'p, 'd> {
     pub(crate) fn new(program: &'p Program<'p, 'd>) -> Self {
-        let mut methods = HashMap::<_, Vec<_>>::new();
+        let mut methods = FxHashMap::<_, Vec<_>>::default();
         for (name, _, callers) in program.map.interfaces.iter().flat_map(|interface| &interface.methods) {
             for caller in callers {
                 methods.entry(*caller).or_default().push(*name);

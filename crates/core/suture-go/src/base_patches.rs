@@ -5,8 +5,9 @@
 
 mod alike;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use suture_delta::Delta;
 use suture_delta::go::BaseCode;
 use suture_delta::model::{Hooks, SymbolKind, Target};
@@ -28,19 +29,19 @@ const REPLACE: &str = "make the delta without --base, and apply it with --replac
 struct Stack<'s> {
     full: &'s Delta,
     /// The symbol of `full` for each one of the new build.
-    placed: &'s HashMap<Id, u32>,
+    placed: &'s FxHashMap<Id, u32>,
     below: &'s [Earlier],
     /// The symbols of the base patches by their names, oldest first. A closure has that of its function.
-    named: HashMap<&'s str, Vec<Place>>,
-    alike: HashMap<(u32, Place), bool>,
-    identities: HashMap<u32, Identity>,
+    named: FxHashMap<&'s str, Vec<Place>>,
+    alike: FxHashMap<(u32, Place), bool>,
+    identities: FxHashMap<u32, Identity>,
 }
 
 /// Leaves the changes that the base patches lack. `full` has all.
 pub(crate) fn subtract(
     changes: &mut Changes<'_, '_>,
     full: &Delta,
-    placed: &HashMap<Id, u32>,
+    placed: &FxHashMap<Id, u32>,
     options: &Options,
 ) {
     let (old, new) = (changes.pairs.old, changes.pairs.new);
@@ -52,7 +53,7 @@ pub(crate) fn subtract(
     }
     let outdated =
         if changes.refusals.is_empty() { stack.find_old_code(changes, options) } else { Vec::new() };
-    let mut running = HashMap::new();
+    let mut running = FxHashMap::default();
     for (base, earlier) in stack.below.iter().enumerate() {
         running.extend(earlier.delta.meta.sites.iter().map(|site| (site.address, (base, site.code))));
         changes.base.jumps.extend(earlier.delta.meta.sites.iter().map(|site| site.jump_address));
@@ -60,7 +61,7 @@ pub(crate) fn subtract(
     let runs = |(before, after, _): &mut (Id, Id, bool)| {
         running.get(&old.symbol(*before).address).is_some_and(|place| stack.is_alike(*after, *place))
     };
-    let done: HashSet<Id> = changes.replaced.extract_if(.., runs).map(|(before, ..)| before).collect();
+    let done: FxHashSet<Id> = changes.replaced.extract_if(.., runs).map(|(before, ..)| before).collect();
     changes.old_code.retain(|(id, _)| !done.contains(id));
     changes
         .overwritten
@@ -102,16 +103,16 @@ impl<'s> Stack<'s> {
     fn new(
         new: &Program<'_, '_>,
         full: &'s Delta,
-        placed: &'s HashMap<Id, u32>,
+        placed: &'s FxHashMap<Id, u32>,
         below: &'s [Earlier],
     ) -> Self {
-        let mut named = HashMap::<_, Vec<_>>::new();
+        let mut named = FxHashMap::<_, Vec<_>>::default();
         for (base, earlier) in below.iter().enumerate() {
             for (index, symbol) in (0..).zip(&earlier.delta.symbols) {
                 named.entry(family(symbol)).or_default().push((base, index));
             }
         }
-        let (mut candidates, mut identities) = (Vec::new(), HashMap::new());
+        let (mut candidates, mut identities) = (Vec::new(), FxHashMap::default());
         for (symbol, index) in placed.iter().map(|(id, index)| (new.symbol(*id), *index)) {
             let identity = match symbol.kind {
                 Kind::Function => Identity::Content,
@@ -233,11 +234,11 @@ impl<'s> Stack<'s> {
     /// Returns the last version of each function that the new build changes again.
     fn find_old_code(&self, changes: &mut Changes<'_, '_>, options: &Options) -> Vec<Running> {
         let new = changes.pairs.new;
-        let current: HashSet<Place> =
+        let current: FxHashSet<Place> =
             self.alike.iter().filter(|(_, is_alike)| **is_alike).map(|((_, place), _)| *place).collect();
         let of_hooks: Vec<_> =
             self.named.keys().filter_map(|name| name.strip_suffix(&hooks::RUNNER[1..])).collect();
-        let functions: HashMap<&str, Id> = self
+        let functions: FxHashMap<&str, Id> = self
             .placed
             .iter()
             .map(|(id, index)| (self.full.symbols[*index as usize].name.as_str(), *id))
@@ -298,8 +299,8 @@ impl<'s> Stack<'s> {
     }
 
     /// The functions that data of base patches lead to, and the most bytes that a closure of each has on the heap.
-    fn addresses_taken(&self, old: &Program<'_, '_>) -> (HashSet<Place>, HashMap<Place, u64>) {
-        let (mut values, mut closures) = (HashSet::new(), HashMap::new());
+    fn addresses_taken(&self, old: &Program<'_, '_>) -> (FxHashSet<Place>, FxHashMap<Place, u64>) {
+        let (mut values, mut closures) = (FxHashSet::default(), FxHashMap::default());
         for ((base, _), piece) in self.pieces() {
             let place = |target| alike::place_of(self.below, base, target);
             if piece.symbol.kind != SymbolKind::Function {
@@ -342,6 +343,6 @@ fn family(symbol: &suture_delta::model::Symbol) -> &str {
 }
 
 fn uses<'d>(piece: &Piece<'d>) -> Uses<'d> {
-    let fields: HashMap<usize, Target> = piece.fields().collect();
+    let fields: FxHashMap<usize, Target> = piece.fields().collect();
     Uses::of_code(&piece.bytes, |field| Some(piece.name_of(*fields.get(&field)?)))
 }

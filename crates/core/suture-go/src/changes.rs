@@ -23,12 +23,13 @@ mod stores;
 mod types;
 mod variables;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use suture_delta::go::{BaseCode, OldCode, Stores};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{AlreadyRun, DataChange};
-use suture_diff::{DataAction, Options};
+use suture_diff::Options;
 
 use crate::link_map::Id;
 use crate::names;
@@ -77,11 +78,11 @@ pub(crate) struct Base {
     /// Their ids, oldest first.
     pub(crate) ids: Vec<String>,
     /// The variables and types of the new build that they have added.
-    pub(crate) provided: HashMap<Id, InBase>,
+    pub(crate) provided: FxHashMap<Id, InBase>,
     /// The code that runs for a function of the old build, by its address.
-    pub(crate) running: HashMap<u64, InBase>,
+    pub(crate) running: FxHashMap<u64, InBase>,
     /// The addresses of their jumps. An earlier release has put each at the entry, and a patch on top must do so too.
-    pub(crate) jumps: HashSet<u64>,
+    pub(crate) jumps: FxHashSet<u64>,
     /// Their functions that the new build doesn't have in this form.
     pub(crate) old_code: Vec<(InBase, BaseCode<()>)>,
     /// Those of their functions that have to end before the switch, each with its length.
@@ -156,16 +157,9 @@ impl<'p, 'd> Changes<'p, 'd> {
         changes
     }
 
-    /// Lists each function once, unless the author keeps its old results.
     fn add_already_run(&mut self, found: Vec<AlreadyRun>, options: &Options) {
         for run in found {
-            let start = format!("the author keeps the old results of {},", run.function);
-            if options.data.get(&run.function) != Some(&DataAction::Keep) {
-                let is_known = self.already_run.iter().any(|known| known.function == run.function);
-                self.already_run.extend((!is_known).then_some(run));
-            } else if !self.notes.iter().any(|note| note.starts_with(&start)) {
-                self.notes.push(format!("{start} which {}", run.why));
-            }
+            options.list_old_results(run, &mut self.already_run, &mut self.notes);
         }
     }
 }

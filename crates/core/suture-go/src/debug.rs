@@ -1,8 +1,9 @@
 //! What a build's debug information says: layouts, signatures and constants.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
 use gimli::{AttributeValue, DwTag, EndianSlice, LittleEndian, SectionId};
+use rustc_hash::{FxHashMap, FxHashSet};
 use suture_elf::Build;
 
 use crate::error::GoError;
@@ -30,20 +31,20 @@ pub(crate) struct Parameter<'f> {
 /// The facts of one build.
 #[derive(Debug, Default)]
 pub(crate) struct Facts {
-    pub(crate) layouts: HashMap<String, Layout>,
+    pub(crate) layouts: FxHashMap<String, Layout>,
     /// The type and the value of each integer constant.
-    pub(crate) constants: HashMap<String, (String, i64)>,
+    pub(crate) constants: FxHashMap<String, (String, i64)>,
     /// Their names, in the order of their declarations.
     pub(crate) constant_order: Vec<String>,
     /// The type of each variable.
-    pub(crate) variables: HashMap<String, String>,
+    pub(crate) variables: FxHashMap<String, String>,
     /// Both ascend by their entries.
     type_names: Vec<(Entry, String)>,
     parameters: Vec<(Entry, Attributes)>,
     /// The parameters of the function at each address.
-    functions: HashMap<u64, Vec<Entry>>,
+    functions: FxHashMap<u64, Vec<Entry>>,
     /// The addresses of the functions that are also inlined somewhere.
-    inlined: HashSet<u64>,
+    inlined: FxHashSet<u64>,
 }
 
 #[derive(Debug, Clone, Default)]

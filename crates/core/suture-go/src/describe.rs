@@ -1,7 +1,8 @@
 //! Fills the report: the functions and data of a change, its callers, and the marked code that it touches.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 
+use rustc_hash::FxHashSet;
 use suture_delta::report::{ChangedFunction, DataChange, FunctionRef, Readers, Report};
 use suture_diff::Options;
 use suture_diff::critical::{self, Reach, Start};
@@ -39,7 +40,7 @@ pub(crate) fn describe(
     };
     let added: Vec<Id> = unpaired().filter(|id| new.symbol(*id).kind == Kind::Function).collect();
     report.new = added.iter().map(|id| function(new, *id)).collect();
-    let replaced: HashSet<Id> = changes.replaced.iter().map(|(before, ..)| *before).collect();
+    let replaced: FxHashSet<Id> = changes.replaced.iter().map(|(before, ..)| *before).collect();
     let left = || changes.old_code.iter().map(|(id, _)| *id);
     report.removed = left().filter(|id| !replaced.contains(id)).map(|id| function(old, id)).collect();
     for functions in [&mut report.new, &mut report.removed] {
@@ -89,12 +90,12 @@ fn follow(programs: [&Program<'_, '_>; 2], starts: &[Vec<Start>; 2], options: &O
         |side: usize| Reach { build: programs[side].build, sources: programs[side], starts: &starts[side] };
     critical::follow([reach(0), reach(1)], suture_diff::calls::scan, &options.marks, report);
     let old = programs[0];
-    let addresses = starts[0].iter().map(|start| start.address).collect::<HashSet<_>>();
+    let addresses = starts[0].iter().map(|start| start.address).collect::<FxHashSet<_>>();
     let taken = old
         .symbols()
         .filter(|(id, symbol)| addresses.contains(&symbol.address) && is_address_taken(old, *id));
     // The symbol table has a full stop for each middle dot.
-    let taken: HashSet<_> = taken.map(|(_, symbol)| symbol.name.replace('·', ".")).collect();
+    let taken: FxHashSet<_> = taken.map(|(_, symbol)| symbol.name.replace('·', ".")).collect();
     for impact in &mut report.impact {
         // A function whose stack has grown jumps to its own entry.
         impact.callers.retain(|caller| *caller != impact.function);

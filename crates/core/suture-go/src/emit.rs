@@ -10,8 +10,9 @@ mod runtime;
 mod sites;
 mod tables;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
 use suture_delta::Delta;
 use suture_delta::go::{Awaited, BaseCode, GoModule, Itab, Method};
 use suture_delta::model::{self, BuildRef, Meta, Overwrite, Range, RelocationKind, Target};
@@ -35,7 +36,7 @@ pub(crate) struct Emitted {
     pub(crate) delta: Delta,
     /// The symbols of the new build that it has, and its own symbol for each.
     pub(crate) carried: Vec<Id>,
-    pub(crate) placed: HashMap<Id, u32>,
+    pub(crate) placed: FxHashMap<Id, u32>,
 }
 
 struct Emitter<'o, 'd> {
@@ -44,10 +45,10 @@ struct Emitter<'o, 'd> {
     new: &'o Program<'o, 'd>,
     object: Object,
     /// The symbol of the delta for each carried one.
-    placed: HashMap<Id, u32>,
+    placed: FxHashMap<Id, u32>,
     /// The new itabs that the runtime may have made already, each with the words that hold its address.
     shared: BTreeMap<Id, Vec<u32>>,
-    slots: HashMap<Id, u32>,
+    slots: FxHashMap<Id, u32>,
 }
 
 pub(crate) fn emit(changes: &Changes<'_, '_>, builds: [BuildRef; 2]) -> Result<Emitted, Vec<Refusal>> {
@@ -63,9 +64,9 @@ pub(crate) fn emit(changes: &Changes<'_, '_>, builds: [BuildRef; 2]) -> Result<E
         old,
         new,
         object: Object::new(),
-        placed: HashMap::new(),
+        placed: FxHashMap::default(),
         shared,
-        slots: HashMap::new(),
+        slots: FxHashMap::default(),
     };
     emitter.emit(carried, builds).map_err(|error| {
         let message = format!("the builds can't be linked into a delta: {error}");

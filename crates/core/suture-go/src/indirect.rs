@@ -3,7 +3,7 @@
 //! The standard library's interfaces are left out, and so are those without a name. Through `error` and `io.Writer`,
 //! nearly each function would reach each other.
 
-use std::collections::HashMap;
+use rustc_hash::FxHashMap;
 
 use crate::arch;
 use crate::descriptor::{Descriptor, Method};
@@ -18,7 +18,7 @@ pub(crate) fn calls(program: &Program<'_, '_>) -> Vec<(Id, Id)> {
 
 /// A call may reach each type that has all methods of the interface.
 fn through_interfaces(program: &Program<'_, '_>) -> Vec<(Id, Id)> {
-    let mut methods = HashMap::<&[u8], HashMap<Id, Method<'_>>>::new();
+    let mut methods = FxHashMap::<&[u8], FxHashMap<Id, Method<'_>>>::default();
     for (id, _) in program.symbols().filter(|(_, symbol)| symbol.kind == Kind::Type) {
         for method in Descriptor::of(program, id).methods() {
             methods.entry(method.name).or_default().insert(id, method);
@@ -28,9 +28,12 @@ fn through_interfaces(program: &Program<'_, '_>) -> Vec<(Id, Id)> {
     let mut found = Vec::new();
     for interface in program.map.interfaces.iter().filter(|own| is_followed(names::of_type(own.name))) {
         let with = |name: &str| methods.get(name.as_bytes());
-        let rarest =
-            interface.methods.iter().map(|(name, ..)| with(name)).min_by_key(|types| types.map(HashMap::len));
-        for kind in rarest.flatten().into_iter().flat_map(HashMap::keys) {
+        let rarest = interface
+            .methods
+            .iter()
+            .map(|(name, ..)| with(name))
+            .min_by_key(|types| types.map(FxHashMap::len));
+        for kind in rarest.flatten().into_iter().flat_map(FxHashMap::keys) {
             let own = interface.methods.iter().map(|(name, signature, callers)| {
                 Some((with(name)?.get(kind).filter(|method| method.fits(program, signature))?, callers))
             });

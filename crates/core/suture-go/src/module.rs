@@ -1,8 +1,8 @@
 //! The tables by which the runtime knows a build: `moduledata` and the function table (`runtime/symtab.go`).
 
-use std::collections::HashMap;
 use std::ops::Range;
 
+use rustc_hash::FxHashMap;
 use suture_elf::Build;
 use suture_elf::relocations::kind::RELATIVE;
 
@@ -60,7 +60,7 @@ pub(crate) struct Module<'d> {
     files: &'d [u8],
     tables: &'d [u8],
     /// The record of the function at each address, and all that follows it.
-    functions: HashMap<u64, &'d [u8]>,
+    functions: FxHashMap<u64, &'d [u8]>,
 }
 
 /// A pointer, as the loader leaves it.

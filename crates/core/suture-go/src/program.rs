@@ -1,8 +1,8 @@
 //! One build with its link map, its debug information and its runtime's tables.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
 
+use rustc_hash::FxHashMap;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_elf::Build;
 
@@ -24,8 +24,8 @@ pub(crate) struct Program<'b, 'd> {
     pub(crate) map: LinkMap<'d>,
     pub(crate) hooks: Declared,
     /// The places of the parameters or the results of the functions that an analysis has asked for.
-    pub(crate) passed: RefCell<HashMap<(Id, bool), Vec<Place>>>,
-    named: HashMap<Key<'d>, Id>,
+    pub(crate) passed: RefCell<FxHashMap<(Id, bool), Vec<Place>>>,
+    named: FxHashMap<Key<'d>, Id>,
     /// For each symbol those that refer to it, except for a function's own jump tables and for function data.
     users: Vec<Vec<Id>>,
 }
@@ -102,7 +102,7 @@ impl<'b, 'd> Program<'b, 'd> {
     }
 
     pub(crate) fn find(&self, name: &str, is_abi0: bool) -> Option<Id> {
-        let named: &HashMap<Key<'_>, Id> = &self.named;
+        let named: &FxHashMap<Key<'_>, Id> = &self.named;
         named.get(&(name, is_abi0)).copied()
     }
 

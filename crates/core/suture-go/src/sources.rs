@@ -2,8 +2,7 @@
 //!
 //! Go's debug information can't tell: it names no file for a function that is inlined anywhere.
 
-use std::collections::HashMap;
-
+use rustc_hash::FxHashMap;
 use suture_diff::critical::{Sources, Start};
 use suture_elf::debug::{FunctionInfo, Inlined, InlinedCode};
 
@@ -26,7 +25,7 @@ impl Sources for Program<'_, '_> {
     }
 
     fn copies(&self, _: &[Start], is_wanted: &dyn Fn(&FunctionInfo) -> bool) -> Option<Inlined> {
-        let (mut found, mut numbers) = (Inlined::default(), HashMap::new());
+        let (mut found, mut numbers) = (Inlined::default(), FxHashMap::default());
         for (id, symbol) in self.symbols().filter(|(_, symbol)| symbol.kind == Kind::Function) {
             let Some(function) = self.function(id) else { continue };
             for ((name, file), start, end) in self.inlined_into(&function)? {

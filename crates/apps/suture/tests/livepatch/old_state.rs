@@ -38,6 +38,26 @@ fn a_result_that_is_still_computed_but_no_longer_stored_stays_in_use() {
 }
 
 #[test]
+fn the_author_can_keep_old_results_and_the_report_says_so() {
+    let made = Pair::build("c/dropped_result.c", "gcc -O2").try_diff(&["--data=open_session=keep"]);
+    assert!(made.exit == Some(0) && made.json["already_run"].is_null(), "{made:?}");
+    assert!(made.json["notes"].to_string().contains("keeps the old results of open_session"), "{made:?}");
+}
+
+#[test]
+fn a_call_through_a_local_pointer_shows_whether_its_result_is_kept() {
+    lists_the_stale(&Pair::build("c/local_pointer.c", "gcc -O2"), 2);
+}
+
+#[test]
+fn a_serving_loop_keeps_results_in_its_variables() {
+    for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
+        lists_the_stale(&Pair::build("c/rounds.c", compiler), 4);
+    }
+    lists_the_stale(&Pair::build_rust("rust/replies.rs", "-O -C codegen-units=1"), 1);
+}
+
+#[test]
 fn a_copy_that_the_fix_drops_stays_in_live_objects() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
         lists_the_stale(&Pair::build("c/dropped_copy.c", compiler), 32);
@@ -49,7 +69,7 @@ fn a_copy_that_the_fix_drops_stays_in_live_objects() {
 #[test]
 fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
-        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 87);
+        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 97);
     }
 }
 

@@ -15,14 +15,16 @@ pub(super) struct Loop {
 impl Paths {
     /// Whether a loop has another bound in the `new` version, or goes on after these instructions in only one version.
     pub(super) fn has_other_rounds(&self, was: &[usize], new: &Self, is: &[usize]) -> bool {
-        was.len() == is.len()
-            && self.loops_around(was).next().is_some() != new.loops_around(is).next().is_some()
+        let (before, after) = (self.headers(was), new.headers(is));
+        // A loop that starts with a switch is a state machine. If it now returns earlier, the next call resumes it.
+        let stops = after.is_empty() && before.iter().any(|header| self.next[*header].len() <= 2);
+        was.len() == is.len() && (stops || before.is_empty() && !after.is_empty())
             || !self.retested(&self.bounds(was), new, &new.bounds(is)).is_empty()
     }
 
     /// Whether one call or one round runs another number of these instructions.
     pub(super) fn has_other_repeats(&self, was: &[usize], new: &Self, is: &[usize]) -> bool {
-        self.repeats(was, &[]) != new.repeats(is, &[])
+        self.stages(was, &[]).len() != new.stages(is, &[]).len()
             || self.repeats_in_round(was).zip(new.repeats_in_round(is)).is_some_and(|(old, own)| old != own)
     }
 
@@ -45,21 +47,32 @@ impl Paths {
 
     /// How many of these instructions one round can run. `None` unless they share a loop.
     fn repeats_in_round(&self, sites: &[usize]) -> Option<usize> {
-        let headers: Vec<_> = self.loops_around(sites).map(|one| one.header).collect();
         self.loops_around(sites).find(|one| sites.iter().all(|at| one.body[self.block_of[*at]]))?;
-        Some(self.repeats(sites, &headers))
+        Some(self.stages(sites, &self.headers(sites)).len())
+    }
+
+    /// The first blocks of the loops around these instructions.
+    pub(super) fn headers(&self, sites: &[usize]) -> Vec<usize> {
+        self.loops_around(sites).map(|one| one.header).collect()
+    }
+
+    pub(super) fn is_looped(&self, block: usize) -> bool {
+        self.loops().iter().any(|one| one.body[block])
     }
 
     fn loops_around<'a>(&'a self, sites: &'a [usize]) -> impl Iterator<Item = &'a Loop> {
-        let all = self.loops.get_or_init(|| {
+        self.loops().iter().filter(|one| sites.iter().any(|at| one.body[self.block_of[*at]]))
+    }
+
+    fn loops(&self) -> &[Loop] {
+        self.loops.get_or_init(|| {
             let with_body = |(header, latches): (usize, Vec<usize>)| {
                 let after = reached(&self.next, vec![header], |_| true);
                 let is_inside = |(block, side): Edge| block != header && after[self.previous[block][side]];
                 Loop { header, body: reached(&self.previous, latches.clone(), is_inside), latches }
             };
             self.back_edges().into_iter().map(with_body).collect()
-        });
-        all.iter().filter(|one| sites.iter().any(|at| one.body[self.block_of[*at]]))
+        })
     }
 
     /// The latches of each header, by a depth-first search.

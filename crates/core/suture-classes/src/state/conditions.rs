@@ -1,4 +1,4 @@
-//! Finds fields that the fix changes in other cases than before, such as a count that a second branch raises.
+//! Finds fields that the fix changes in other cases or in another order than before, such as a count that a second branch raises.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +14,8 @@ use super::origins::Origin;
 use super::program::{Id, Program, Side};
 use super::writes::{Write, all_writes, is_in_new_object, is_kept, writes};
 
+const IASTORE: u8 = 0x4f;
+const AASTORE: u8 = 0x53;
 const IFNULL: u8 = 0xc6;
 
 pub(super) fn moved<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
@@ -49,8 +51,61 @@ pub(super) fn moved<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p
         let code = program.method(side, method).and_then(|found| found.code.as_ref());
         paths(program, flow, code.map_or(&[], |code| &code.handlers))
     });
-    all.retain(|(.., effect), [was, is]| before.differs(was, &after, is, *effect));
-    all.into_keys().map(|(field, ..)| field).collect()
+    let differs = |((field, _, effect), [was, is]): &(&(Id<'p>, Origin, Effect), &[Vec<usize>; 2])| {
+        let sources = [sources(&old, &before, was), sources(&new, &after, is)];
+        let is_redirected = || {
+            let known: Option<Vec<_>> = was.iter().map(|place| target(program, &old, *place)).collect();
+            known.filter(|known| !known.is_empty()).is_some_and(|known| {
+                is.iter().any(|place| {
+                    target(program, &new, *place).is_some_and(|own| !known.contains(&own))
+                        && (was.len() == is.len() || !after.are_checked(&before, &[*place]))
+                })
+            })
+        };
+        let is_reordered = |((other, ..), [old, new]): (&(Id<'p>, _, _), &[Vec<usize>; 2])| {
+            if other == field {
+                return *effect != Effect::Sum && before.is_reordered([old, was], &after, [new, is]);
+            }
+            let [Some(was), Some(is)] = sources.each_ref().map(|all| all.get(other[1])) else { return false };
+            old.len() == new.len() && before.is_reordered([old, was], &after, [new, is])
+        };
+        before.differs(was, &after, is, *effect) || all.iter().any(is_reordered) || is_redirected()
+    };
+    all.iter().filter(differs).map(|((field, ..), _)| *field).collect()
+}
+
+/// The object, and the index or the key, of a store. `None` for a position in a buffer, and if paths choose among several.
+fn target(program: &Program<'_>, flow: &Flow<'_>, place: usize) -> Option<Vec<Origin>> {
+    let slots = match &flow.instructions[place] {
+        Instruction::Member(PUTFIELD, _) => 1,
+        Instruction::Plain(IASTORE..=AASTORE) => 2,
+        Instruction::Member(INVOKEVIRTUAL.., method)
+            if method.owner.ends_with("Map") && flow.operands[place].len() > 2 =>
+        {
+            2
+        }
+        _ => return None,
+    };
+    (0..slots)
+        .map(|slot| {
+            (flow.operand(place, slot).len() == 1).then(|| Origin::of(program, flow, place, slot, None))
+        })
+        .collect()
+}
+
+/// The loads that go into the values and the conditions of some stores, by the names of their fields.
+fn sources<'f>(flow: &'f Flow<'_>, paths: &Paths, stores: &[usize]) -> BTreeMap<&'f str, Vec<usize>> {
+    let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let tested = paths
+        .tests(stores)
+        .into_iter()
+        .flat_map(|test| (0..flow.operands[test].len()).flat_map(move |slot| flow.operand(test, slot)));
+    for node in stores.iter().flat_map(|place| flow.slice(*place)).chain(tested) {
+        if let Some(Instruction::Member(GETFIELD | GETSTATIC, field)) = flow.instructions.get(node) {
+            found.entry(&*field.name).or_default().push(node);
+        }
+    }
+    found
 }
 
 /// The collections from which a changed lambda chooses the elements to remove.

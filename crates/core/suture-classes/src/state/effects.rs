@@ -155,6 +155,13 @@ impl<'p> Trace<'_, 'p> {
                 && sources.iter().any(|node| self.is_chosen(*node, place))
     }
 
+    /// Whether a node is the result of a changed callee, or what one field, call or cast makes of such a result.
+    pub(super) fn is_result(&self, node: usize) -> bool {
+        self.results.contains(&node)
+            || self.flow.operands.get(node).is_some_and(|operands| operands.len() == 1)
+                && self.flow.operand(node, 0).iter().any(|from| self.results.contains(from))
+    }
+
     /// Whether an instruction returns or stores the very result of a changed callee, and nothing that is derived from it.
     pub(super) fn passes_result_on(&self, place: usize) -> bool {
         let sources = self.flow.operands[place].last().into_iter().flat_map(|sources| sources.iter());

@@ -14,7 +14,7 @@ use super::flow::Flow;
 use super::null_fields::{dereferenced, is_first_set_by};
 use super::products::{class_of, copies, has_input, is_accessor, is_supplier, products_of, returns};
 use super::program::{Id, Program, Side, id, key};
-use super::{callbacks, idioms};
+use super::{callbacks, idioms, rounds};
 use crate::findings::Findings;
 use crate::initialiser::decision;
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
@@ -198,6 +198,7 @@ pub(super) fn describe(program: &Program<'_>, search: &Search<'_>, findings: &mu
         let state = match (field, &facts[1]) {
             (Some([class, name, _]), _) => names::member(class, name),
             (None, Fact::Objects(class)) => format!("objects of {}", class.replace('/', ".")),
+            (None, Fact::Running(..)) => "the variables of a loop".to_owned(),
             (None, _) => "shared state".to_owned(),
         };
         let through = if by[..2] == cause[..2] {
@@ -314,7 +315,7 @@ impl<'p> Search<'p> {
             program.flow(side, overload.filter(|_| side == Side::New).or_else(|| program.resolve(side, by))?)
         };
         let (mut effects, mut lasting, mut products) = (Effects::default(), BTreeSet::new(), BTreeSet::new());
-        let (mut settings, mut returns_product) = (Vec::new(), true);
+        let (mut settings, mut returns_product, mut holders) = (Vec::new(), true, Vec::new());
         // The locations that get the result of a callee as it is, and those that get something else.
         let (mut cached, mut derived) = (BTreeSet::new(), BTreeSet::new());
         for (side, other) in
@@ -338,6 +339,9 @@ impl<'p> Search<'p> {
                 }
             }
 
+            if !is_changed && rounds::keeps_result(program, &trace) {
+                holders.push((Fact::Running(shown(by[0]), shown(by[1])), None));
+            }
             returns_product &= returns(&flow)
                 .all(|place| trace.changes[place] == Change::None || trace.passes_result_on(place));
             for location in trace.bypassing_caches() {
@@ -372,8 +376,7 @@ impl<'p> Search<'p> {
         lasting.extend(settings.into_iter().reduce(|old, new| &old & &new).into_iter().flatten());
         lasting
             .extend((effects.changes_result && idioms::fills_cache(method)).then_some((Root::Static, None)));
-        let mut holders: Vec<_> =
-            products.into_iter().map(|class| (Fact::Objects(shown(&class)), None)).collect();
+        holders.extend(products.into_iter().map(|class| (Fact::Objects(shown(&class)), None)));
         holders.extend(holders_of(program, (by, method), lasting, depth));
         for (holder, field) in holders {
             for &Cause { method: cause, constructed, product } in &effects.causes {

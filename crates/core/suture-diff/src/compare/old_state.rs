@@ -30,6 +30,7 @@ mod program;
 mod recomputed;
 mod repairs;
 mod results;
+mod rounds;
 mod tracer;
 mod values;
 mod variables;
@@ -58,6 +59,7 @@ const BETWEEN: &str = "it calls functions that must change together";
 #[derive(Default)]
 pub(super) struct OldState {
     pub(super) already_run: Vec<AlreadyRun>,
+    pub(super) notes: Vec<String>,
     pub(super) refusals: Vec<Refusal>,
 }
 
@@ -104,10 +106,17 @@ pub(super) fn compare(
         let stale = stale.filter(|stale| !is_repaired(id, stale));
         let maker = edits.iter().find(|edit| stale.is_some() && edit.old.function == id);
         found.refusals.extend(maker.and_then(|maker| {
-            variables::outgrown(maker, &edits)
-                .or_else(|| members::unset(maker, &edits, !options.compatible_types.is_empty()))
+            variables::outgrown(maker, &edits).or_else(|| {
+                members::unset(maker, &edits, transient_users, !options.compatible_types.is_empty())
+            })
         }));
-        found.already_run.extend(stale.map(|stale| AlreadyRun { function: old.name(id), why: stale.why }));
+        if let Some(Stale { why, .. }) = stale {
+            options.list_old_results(
+                AlreadyRun { function: old.name(id), why },
+                &mut found.already_run,
+                &mut found.notes,
+            );
+        }
     }
     let unconverted = || edits.iter().filter(|edit| !hooks.convert(edit));
     found.refusals.extend(unconverted().filter_map(hashes::check));

@@ -6,8 +6,9 @@ use iced_x86::OpKind;
 use suture_change::paths::Effect;
 
 use super::definitions::{Location, reached};
+use super::order::{overwrites_other, reads_other};
 use super::outline::{branches_and_calls, results};
-use super::{Code, Formula, Formulas, content};
+use super::{Code, FRAME, Formula, Formulas, OPAQUE, content};
 
 /// A member that a function sets more often, and also adds to, is a position in a buffer.
 const STORES_MAX: usize = 8;
@@ -31,6 +32,8 @@ pub enum Role {
 pub struct Store<T> {
     /// The store or the call.
     pub at: usize,
+    /// A fingerprint of its address.
+    pub address: u32,
     /// Its value.
     pub value: Formula,
     /// Its purpose.
@@ -61,13 +64,28 @@ impl<K: Ord, T> Members<K, T> {
     /// The old stores that the new version makes with another value, or under other conditions.
     pub fn replaced(&self, versions: &mut [Formulas<impl Code>; 2]) -> Vec<(&K, &Store<T>)> {
         let mut found = Vec::new();
+        let all: [Vec<_>; 2] = [0, 1].map(|side| self.0.values().flat_map(|all| &all[side]).collect());
         for (member, [was, is]) in &self.0 {
             let (before, after) = (values(was), values(is));
             let lost = was.iter().filter(|store| match store.role {
                 Role::Position => false,
                 Role::Total if after.is_empty() => true,
+                // A compiler may split a loop that copies, and one half may then get its source from the frame.
+                Role::Content
+                    if store.value == Formula::of(FRAME)
+                        && after == [Formula::of(OPAQUE)]
+                        && before.contains(&after[0]) =>
+                {
+                    false
+                }
                 Role::Content => is_replaced(&store.value, &before, &after),
-                _ => is_replaced(&store.value, &before, &after) || is_moved(versions, store, [was, is]),
+                _ => {
+                    is_replaced(&store.value, &before, &after)
+                        || is_moved(versions, store, [was, is])
+                        || store.role != Role::Total && overwrites_other(versions, store, [was, is])
+                        || reads_other(versions, store, [was, is], &all)
+                        || is_redirected(versions, store, &all)
+                }
             });
             found.extend(lost.map(|store| (member, store)));
         }
@@ -118,6 +136,11 @@ impl<K: Ord, T> Members<K, T> {
         }
     }
 
+    /// Whether the new version has a store to a member.
+    pub fn is_set(&self, member: &K) -> bool {
+        self.0.get(member).is_some_and(|[_, is]| !is.is_empty())
+    }
+
     /// Whether the old version has a store to a member.
     pub fn was_set(&self, member: &K) -> bool {
         self.0.get(member).is_some_and(|[was, _]| !was.is_empty())
@@ -141,6 +164,23 @@ fn is_moved<T>(versions: &mut [Formulas<impl Code>; 2], store: &Store<T>, all: [
     was.first() == Some(&store.at)
         && all.iter().copied().flatten().filter(is_shared).all(|other| other.value == store.value)
         && versions[0].paths().differs(&was, &versions[1].paths(), &is, effect)
+}
+
+/// Whether the new version makes the same store to another object or element.
+fn is_redirected<T>(
+    versions: &mut [Formulas<impl Code>; 2],
+    store: &Store<T>,
+    all: &[Vec<&Store<T>>; 2],
+) -> bool {
+    if all[1].iter().any(|other| other.address == store.address) {
+        return false;
+    }
+    let Some(shape) = versions[0].exact_member(store.at) else { return false };
+    all[1].iter().any(|other| {
+        other.value == store.value
+            && all[0].iter().all(|was| was.address != other.address)
+            && versions[1].exact_member(other.at) == Some(shape)
+    })
 }
 
 /// Whether one call may take back its own step, as it does with a depth.
@@ -170,7 +210,9 @@ pub fn changed_calls(versions: &mut [Formulas<impl Code>; 2]) -> [BTreeSet<usize
         let [was, is] = calls
             .each_ref()
             .map(|all| all.iter().filter(|(_, other)| other == *call).map(|(at, _)| *at).collect::<Vec<_>>());
-        if !changed.contains(&call.0) && old.differs(&was, &new, &is, Effect::Sum) {
+        if !changed.contains(&call.0)
+            && (old.differs(&was, &new, &is, Effect::Sum) || old.is_swapped(&was, &new, &is))
+        {
             changed.insert(call.0);
         }
     }

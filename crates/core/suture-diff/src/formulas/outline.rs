@@ -181,6 +181,15 @@ impl<C: Code> Formulas<C> {
                 }
             })
     }
+
+    /// The offset and the length of a store that is exact in that sense.
+    pub(super) fn exact_member(&mut self, at: usize) -> Option<(u64, usize)> {
+        let store = self.code.instructions()[at];
+        (store.mnemonic() != Mnemonic::Call
+            && store.memory_base().is_gpr()
+            && self.is_exact(at, EXPRESSION_DEPTH_MAX))
+        .then(|| (store.memory_displacement64(), store.memory_size().size()))
+    }
 }
 
 /// The instructions that make the results of a function, with their values.

@@ -1,9 +1,10 @@
 //! The control flow of one function, and the ways of its values through registers and its frame.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
+use rustc_hash::FxHashSet;
 
 use super::loans::{self, Loan};
 use super::{passing, reach};
@@ -114,7 +115,7 @@ impl<'d> Body<'d> {
     /// A step that moves several words of the frame also moves the fields that begin inside them.
     fn add_small_fields(&mut self) {
         let all = self.steps.iter().flat_map(|step| step.reads.iter().chain(&step.writes));
-        let mut seen = HashSet::new();
+        let mut seen = FxHashSet::default();
         let small: Vec<_> =
             all.copied().filter(|place| place.word() != *place && seen.insert(*place)).collect();
         for places in self.steps.iter_mut().flat_map(|step| [&mut step.reads, &mut step.writes]) {
@@ -133,7 +134,7 @@ impl<'d> Body<'d> {
         if sends.is_empty() {
             return;
         }
-        let mut known: HashSet<_> = self.steps.iter().flat_map(|step| &step.reads).collect();
+        let mut known: FxHashSet<_> = self.steps.iter().flat_map(|step| &step.reads).collect();
         let written = self.steps.iter().flat_map(|step| &step.writes);
         let slots: Vec<_> =
             written.filter(|place| matches!(place, Place::Slot(_)) && known.insert(place)).copied().collect();

@@ -1,6 +1,6 @@
 //! Proves that a function value doesn't outlive the call that takes it. Any doubt counts against that.
 
-use std::collections::HashSet;
+use rustc_hash::FxHashSet;
 
 use super::{Analysis, passing};
 use crate::arch::{Action, CLOSURE, Place};
@@ -10,7 +10,7 @@ use crate::names;
 impl Analysis<'_, '_> {
     /// Whether all code that takes the value of a function only calls it, or passes it to functions that do the same.
     pub(crate) fn is_only_passed_down(&self, function: Id) -> bool {
-        let (mut open, mut seen) = (Vec::new(), HashSet::new());
+        let (mut open, mut seen) = (Vec::new(), FxHashSet::default());
         for (user, at) in self.sites(function) {
             let step = &self.body(user).steps[at];
             match step.action {

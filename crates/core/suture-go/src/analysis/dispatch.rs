@@ -3,8 +3,10 @@
 //! Unnamed interfaces and those of the standard library would lead everywhere, so they only connect nearby code.
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Analysis;
 use super::body::Origin;
@@ -19,22 +21,22 @@ type Site = (Id, usize);
 type Sites = Rc<BTreeSet<Site>>;
 type CalledValues = Rc<[(usize, Origin)]>;
 /// The calls through the fields with one owner and name.
-type FieldCalls = HashMap<[String; 2], Vec<Site>>;
+type FieldCalls = FxHashMap<[String; 2], Vec<Site>>;
 /// The method with one name, for each type that has it.
-type Methods<'d> = HashMap<Id, Method<'d>>;
+type Methods<'d> = FxHashMap<Id, Method<'d>>;
 
 /// The tables that most comparisons never need.
 #[derive(Default)]
 pub(super) struct Dispatch<'d> {
     /// The itabs of each interface.
-    itabs: OnceCell<HashMap<&'d str, Vec<Id>>>,
-    methods: OnceCell<HashMap<&'d [u8], Methods<'d>>>,
-    packages: OnceCell<HashMap<&'d str, Vec<Id>>>,
-    value_calls: RefCell<HashMap<(Id, bool), Sites>>,
-    called_values: RefCell<HashMap<Id, CalledValues>>,
+    itabs: OnceCell<FxHashMap<&'d str, Vec<Id>>>,
+    methods: OnceCell<FxHashMap<&'d [u8], Methods<'d>>>,
+    packages: OnceCell<FxHashMap<&'d str, Vec<Id>>>,
+    value_calls: RefCell<FxHashMap<(Id, bool), Sites>>,
+    called_values: RefCell<FxHashMap<Id, CalledValues>>,
     /// For each package.
-    field_calls: RefCell<HashMap<String, FieldCalls>>,
-    callees: RefCell<HashMap<Site, Vec<Id>>>,
+    field_calls: RefCell<FxHashMap<String, FieldCalls>>,
+    callees: RefCell<FxHashMap<Site, Vec<Id>>>,
 }
 
 fn is_followed(interface: &Interface<'_>, caller: &str, method: &str) -> bool {
@@ -49,7 +51,7 @@ fn is_followed(interface: &Interface<'_>, caller: &str, method: &str) -> bool {
 impl<'p, 'd> Analysis<'p, 'd> {
     pub(super) fn functions_of(&self, package: &str) -> &[Id] {
         let all = self.dispatch.packages.get_or_init(|| {
-            let mut all = HashMap::<_, Vec<_>>::new();
+            let mut all = FxHashMap::<_, Vec<_>>::default();
             for (id, symbol) in self.program.symbols().filter(|(_, symbol)| symbol.kind == Kind::Function) {
                 all.entry(names::package(symbol.name)).or_default().push(id);
             }
@@ -64,7 +66,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
         let of_kind =
             |kind| program.symbols().filter(move |(_, symbol)| symbol.kind == kind).map(|(id, _)| id);
         let itabs = self.dispatch.itabs.get_or_init(|| {
-            let mut all = HashMap::<_, Vec<_>>::new();
+            let mut all = FxHashMap::<_, Vec<_>>::default();
             for id in of_kind(Kind::Itab) {
                 all.entry(Descriptor::of(program, id).target(0).map_or("", |own| self.name(own)))
                     .or_default()
@@ -79,7 +81,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
         let mut users = program.find(interface.name, false).into_iter().flat_map(|id| program.users(id));
         if users.any(|user| !matches!(program.symbol(*user).kind, Kind::Type | Kind::Itab)) {
             let methods = self.dispatch.methods.get_or_init(|| {
-                let mut all = HashMap::<_, HashMap<_, _>>::new();
+                let mut all = FxHashMap::<_, FxHashMap<_, _>>::default();
                 for id in of_kind(Kind::Type) {
                     for method in Descriptor::of(program, id).methods() {
                         all.entry(method.name).or_default().insert(id, method);
@@ -223,7 +225,8 @@ impl<'p, 'd> Analysis<'p, 'd> {
     }
 
     fn find_value_calls(&self, function: Id, has_fields: bool) -> BTreeSet<Site> {
-        let (mut found, mut seen, mut open) = (BTreeSet::new(), HashSet::new(), Vec::<(Id, Origin)>::new());
+        let (mut found, mut seen, mut open) =
+            (BTreeSet::new(), FxHashSet::default(), Vec::<(Id, Origin)>::new());
         let is_data = |id: &Id| matches!(self.program.symbol(*id).kind, Kind::Variable | Kind::Constant);
         let tables = super::reach([function], usize::MAX, |id| self.users(id).filter(is_data));
         let mut holders: BTreeSet<_> =
@@ -320,7 +323,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
     fn calls_of_field(&self, package: &str, field: Field<'_>) -> Vec<Site> {
         let key = |field: Field<'_>| [field.owner, field.name].map(str::to_owned);
         let find = || {
-            let mut all = FieldCalls::new();
+            let mut all = FieldCalls::default();
             for reader in self.functions_of(package).iter().copied() {
                 for (at, from) in self.called_values(reader).iter().copied() {
                     if let Some(Holder::Field(own)) =

@@ -1,6 +1,6 @@
 //! Names the variable or field that a value is in, where the debug information gives the type of its pointer.
 
-use std::collections::HashSet;
+use rustc_hash::FxHashSet;
 
 use super::body::Origin;
 use super::{Analysis, passing};
@@ -69,7 +69,7 @@ impl<'p> Analysis<'p, '_> {
                 body.origins(at, base?).first().copied()
             }
         };
-        let mut seen = HashSet::new();
+        let mut seen = FxHashSet::default();
         let chain = std::iter::successors(Some(origin), container).take_while(move |own| seen.insert(*own));
         chain.filter_map(move |(origin, place)| {
             let passed = |id, is_result| {
@@ -94,10 +94,10 @@ impl<'p> Analysis<'p, '_> {
     }
 
     pub(crate) fn field(&self, function: Id, at: usize) -> Option<Field<'p>> {
-        self.field_within(function, at, &mut HashSet::new())
+        self.field_within(function, at, &mut FxHashSet::default())
     }
 
-    fn field_within(&self, function: Id, at: usize, seen: &mut HashSet<usize>) -> Option<Field<'p>> {
+    fn field_within(&self, function: Id, at: usize, seen: &mut FxHashSet<usize>) -> Option<Field<'p>> {
         let body = seen.insert(at).then(|| self.body(function))?;
         let (base, mut offset) = body.steps[at].pointer?;
         let owner = body.origins(at, base).into_iter().find_map(|from| self.pointee(function, from, seen))?;
@@ -120,7 +120,7 @@ impl<'p> Analysis<'p, '_> {
     }
 
     /// The type of the object that a value points to.
-    fn pointee(&self, function: Id, (origin, place): Origin, seen: &mut HashSet<usize>) -> Option<&'p str> {
+    fn pointee(&self, function: Id, (origin, place): Origin, seen: &mut FxHashSet<usize>) -> Option<&'p str> {
         let body = self.body(function);
         let passed = |id, is_result| {
             let mut all = passing::typed(self.program, id, is_result).into_iter();

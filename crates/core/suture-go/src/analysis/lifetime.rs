@@ -2,7 +2,9 @@
 
 mod owners;
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::VecDeque;
+
+use rustc_hash::FxHashSet;
 
 use super::body::Origin;
 use super::{Analysis, Input, Output, Sink, passing, reach};
@@ -133,7 +135,7 @@ impl<'a, 'd> Search<'a, 'd> {
     }
 
     fn finish(mut self) -> Vec<Keeper> {
-        let mut seen = HashSet::new();
+        let mut seen = FxHashSet::default();
         while let Some((context, lead)) = self.open.pop_front() {
             if seen.insert((
                 context.function,
@@ -225,7 +227,8 @@ impl<'a, 'd> Search<'a, 'd> {
             }
             if context.distance > 0
                 && context.change != Change::Checked
-                && self.is_held_in_loop(context, origin, at)
+                && (self.is_held_in_loop(context, origin, at)
+                    || self.is_set_in_loop(context, origin, (at, place)))
             {
                 self.keep(context, origin.unwrap_or(0), Keeper::Function(function));
             }
@@ -243,6 +246,15 @@ impl<'a, 'd> Search<'a, 'd> {
             && is_outside(outer, call)
             && is_outside(context.function, origin)
             && !is_outside(context.function, Some(at))
+    }
+
+    /// Whether a serving loop of the program gets the value for one request, and uses it for a later one.
+    fn is_set_in_loop(&self, context: &Context, origin: Option<usize>, used: (usize, Place)) -> bool {
+        context.change == Change::Computed
+            && context.calls.is_empty()
+            && (context.is_certain || context.distance == 1)
+            && !names::is_standard(self.analysis.name(context.function))
+            && origin.is_some_and(|origin| self.analysis.is_carried(context.function, origin, used))
     }
 
     fn stored(&mut self, context: &Context, at: usize) {

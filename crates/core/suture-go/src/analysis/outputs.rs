@@ -2,7 +2,9 @@
 //!
 //! A value is described by the inputs that it is computed from. An added check changes no description.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::BTreeSet;
+
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::body::Origin;
 use super::{Analysis, Body};
@@ -59,14 +61,14 @@ struct Slicer<'a, 'd> {
     analysis: &'a Analysis<'a, 'd>,
     body: &'a Body<'d>,
     /// The origins of the operands of each step, and the steps that fill the object that it returns.
-    operands: HashMap<usize, Vec<Origin>>,
+    operands: FxHashMap<usize, Vec<Origin>>,
 }
 
 impl<'d> Analysis<'_, 'd> {
     pub(crate) fn outputs(&self, function: Id) -> Vec<Output<'d>> {
         let body = self.body(function);
         let (mut slicer, mut all) =
-            (Slicer { analysis: self, body: &body, operands: HashMap::new() }, Vec::new());
+            (Slicer { analysis: self, body: &body, operands: FxHashMap::default() }, Vec::new());
         for (at, step) in body.steps.iter().enumerate() {
             let callee = names::stem(body.callee(at));
             let is_followed = !names::is_runtime(callee)
@@ -138,7 +140,7 @@ impl<'d> Slicer<'_, 'd> {
 
     fn output(&mut self, at: usize, sink: Sink<'d>, mut open: Vec<Origin>) -> Output<'d> {
         let (body, program) = (self.body, self.analysis.program);
-        let (mut inputs, mut functions, mut seen) = (BTreeSet::new(), Vec::new(), HashSet::new());
+        let (mut inputs, mut functions, mut seen) = (BTreeSet::new(), Vec::new(), FxHashSet::default());
         while let Some((origin, place)) = open.pop() {
             let Some(origin) = origin else {
                 inputs.extend(PASSED.iter().position(|passed| *passed == place).map(Input::Parameter));
@@ -164,7 +166,7 @@ impl<'d> Slicer<'_, 'd> {
                     let plain = parts.filter(|part| part.references.is_empty());
                     inputs.extend(plain.map(|part| Input::Data(program.bytes(part))));
                     if self.analysis.is_template(id) {
-                        let pointers: HashSet<_> =
+                        let pointers: FxHashSet<_> =
                             symbol.references.iter().map(|reference| reference.offset as usize).collect();
                         let words = (0..)
                             .step_by(size_of::<u64>())

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
 
 use super::{Analysis, reach};
-use crate::arch::{self, Action};
+use crate::arch::{self, Action, Place};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -189,10 +189,41 @@ impl<'d> Analysis<'_, 'd> {
     /// The steps in the serving loops of a function.
     pub(crate) fn serving(&self, function: Id) -> Rc<BTreeSet<usize>> {
         let mut known = self.serving.borrow_mut();
-        Rc::clone(known.entry(function).or_insert_with(|| Rc::new(self.find_serving(function))))
+        Rc::clone(
+            known
+                .entry(function)
+                .or_insert_with(|| Rc::new(self.find_serving(function, self.body(function).loops()))),
+        )
     }
 
-    fn find_serving(&self, function: Id) -> BTreeSet<usize> {
+    /// Whether a serving loop sets a variable at `origin` that is older than the loop, and a step finds it in a place.
+    pub(super) fn is_carried(&self, function: Id, origin: usize, (at, place): (usize, Place)) -> bool {
+        let (body, serving) = (self.body(function), self.serving(function));
+        if !serving.contains(&origin) || !serving.contains(&at) {
+            return false;
+        }
+
+        body.origins(at, place).into_iter().any(|(first, _)| {
+            let [after, before]: [BTreeSet<_>; 2] = [&body.next, &body.previous].map(|edges| {
+                let next = |step: usize| edges[step].iter().copied().filter(|to| Some(*to) != first);
+                reach(next(origin), usize::MAX, next).into_iter().collect()
+            });
+            // Another branch of the same round doesn't lie on every path to the origin.
+            let is_older = || {
+                first.is_none_or(|first| {
+                    !reach([0], usize::MAX, |step| body.next[step].iter().copied().filter(|to| *to != first))
+                        .contains(&origin)
+                })
+            };
+            let round = &after & &before;
+            round.contains(&origin)
+                && round.contains(&at)
+                && is_older()
+                && !self.find_serving(function, vec![round]).is_empty()
+        })
+    }
+
+    fn find_serving(&self, function: Id, loops: Vec<BTreeSet<usize>>) -> BTreeSet<usize> {
         let body = self.body(function);
         let opens_file = |id: Id| {
             self.targets(id)
@@ -225,7 +256,7 @@ impl<'d> Analysis<'_, 'd> {
                     .into_iter()
                     .any(|id| waits(self.name(id)) || waits_in_method(id))
         };
-        body.loops().into_iter().filter(is_serving).flatten().collect()
+        loops.into_iter().filter(is_serving).flatten().collect()
     }
 }
 

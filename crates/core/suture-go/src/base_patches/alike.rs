@@ -1,7 +1,6 @@
 //! Finds which symbols of a delta a base patch has with the same bytes, and with references to the same.
 
-use std::collections::HashMap;
-
+use rustc_hash::FxHashMap;
 use suture_delta::Delta;
 use suture_delta::model::{Relocation, RelocationKind, Resolution, Symbol, Target};
 use suture_diff::Earlier;
@@ -116,8 +115,8 @@ pub(super) fn find(
     below: &[Earlier],
     mut candidates: Vec<(u32, Place)>,
     identity: impl Fn(u32) -> Identity,
-) -> HashMap<(u32, Place), bool> {
-    let (mut alike, mut users) = (HashMap::new(), HashMap::<_, Vec<_>>::new());
+) -> FxHashMap<(u32, Place), bool> {
+    let (mut alike, mut users) = (FxHashMap::default(), FxHashMap::<_, Vec<_>>::default());
     while let Some(pair @ (symbol, (base, other))) = candidates.pop() {
         if alike.contains_key(&pair) {
             continue;

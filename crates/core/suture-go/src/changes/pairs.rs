@@ -4,8 +4,9 @@
 //! never by their numbers. A pair differs if its bytes do, or if it refers to a pair that differs. A function that
 //! is redirected stops that: its old entry then leads to the new code.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use suture_delta::model::JUMP_LEN;
 use suture_diff::Options;
 
@@ -63,13 +64,13 @@ pub(crate) struct Pairs<'p, 'd> {
     /// The pairs of each symbol.
     of_old: Vec<Vec<usize>>,
     of_new: Vec<Vec<usize>>,
-    index: HashMap<(Id, Id), usize>,
+    index: FxHashMap<(Id, Id), usize>,
 }
 
 impl<'p, 'd> Pairs<'p, 'd> {
     pub(super) fn find(old: &'p Program<'p, 'd>, new: &'p Program<'p, 'd>, options: &Options) -> Self {
         let [of_old, of_new] = [old, new].map(|program| vec![Vec::new(); program.map.symbols.len()]);
-        let mut pairs = Self { old, new, all: Vec::new(), of_old, of_new, index: HashMap::new() };
+        let mut pairs = Self { old, new, all: Vec::new(), of_old, of_new, index: FxHashMap::default() };
         let has_content = |kind| matches!(kind, Kind::Function | Kind::Variable | Kind::Constant);
         for (id, symbol) in
             new.symbols().filter(|(_, own)| has_content(own.kind) && !names::is_init_task(own.name))

@@ -28,6 +28,8 @@ const CALLEES_MAX: u32 = 2;
 const DELEGATIONS_MAX: u32 = 6;
 /// So many calls of each such level are followed, which bounds the time.
 const DELEGATES_MAX: usize = 2;
+/// In the name of the generated method that finds the new fields of an object.
+const FIELD_ACCESSOR: &str = ".suture_";
 
 /// The memory that a step changes.
 #[derive(Clone, Copy)]
@@ -198,6 +200,7 @@ fn stores<'a, 'd>(
     for at in 0..body.steps.len() {
         let Some(detail) = target(&body, at) else { continue };
         let (source, is_call) = (formulas.source(at), body.steps[at].action == Action::Call);
+        let address = formulas.address(at);
         let field = if is_call {
             library_write(body.callee(at)).map(|(field, _)| field).filter(|field| *field != COPIES)
         } else {
@@ -209,7 +212,7 @@ fn stores<'a, 'd>(
                 ENTRIES => Role::Removal,
                 _ => Role::Value,
             };
-            found.extend(words((field, Store { at, value: formulas.written(at), role, detail })));
+            found.extend(words((field, Store { at, address, value: formulas.written(at), role, detail })));
         } else {
             let parts = [
                 (ELEMENTS, formulas.element(at)),
@@ -217,7 +220,7 @@ fn stores<'a, 'd>(
             ]
             .into_iter();
             found.extend(parts.filter_map(|(field, value)| {
-                Some((field, Store { at, value: value?, role: Role::Content, detail }))
+                Some((field, Store { at, address, value: value?, role: Role::Content, detail }))
             }));
         }
     }
@@ -271,7 +274,8 @@ fn takes_parsed_input(analysis: &Analysis<'_, '_>, body: &Body<'_>, call: usize)
 fn words(((address, len), store): (Field, Store<Target<'_>>)) -> Vec<(Field, Store<Target<'_>>)> {
     let (16, Sink::Field(offset)) = (len, store.detail.sink) else { return vec![((address, len), store)] };
     let detail = Target { sink: Sink::Field(offset.wrapping_add(8)), ..store.detail };
-    let second = Store { value: store.value.clone(), detail, ..store };
+    let second =
+        Store { address: store.address.wrapping_add(8), value: store.value.clone(), detail, ..store };
     vec![((address, 8), store), ((address.wrapping_add(8), 8), second)]
 }
 
@@ -331,13 +335,27 @@ fn unset(
     // The fix may have changed the way to the object, or may have inlined a callee.
     let is_gone =
         |id: &Id| old.is_function(*id) && new.targets(after).all(|is| new.name(is) != old.name(*id));
-    let was_set = |sink| {
-        old.targets(before).filter(is_gone).chain([before]).map(|id| old.body(id)).any(|was| {
-            (0..was.steps.len()).any(|at| target(&was, at).is_some_and(|other| other.sink == sink))
+    let added = fields.added(formulas);
+    let mut was_set = |sink| {
+        old.targets(before).filter(is_gone).chain([before]).any(|id| {
+            let was = old.body(id);
+            (0..was.steps.len()).any(|at| {
+                target(&was, at).is_some_and(|other| other.sink == sink)
+                    && !(id == before && formulas[0].member(at).is_some_and(|field| fields.is_set(&field)))
+            })
         })
     };
-    for (field, Store { at, detail, .. }) in fields.added(formulas) {
-        if !detail.is_certain || !fields.was_set(field) && was_set(detail.sink) {
+    for (field, Store { at, detail, role, .. }) in added {
+        // A sum in a new field starts at a stated value, and [`super::counts`] checks how it is lowered.
+        let is_new_field = |base| {
+            body.origins(*at, base)
+                .iter()
+                .any(|(call, _)| call.is_some_and(|call| body.callee(call).contains(FIELD_ACCESSOR)))
+        };
+        if *role == Role::Total && detail.base.is_some_and(is_new_field)
+            || !detail.is_certain
+            || !fields.was_set(field) && was_set(detail.sink)
+        {
             continue;
         }
         let mut roots = BTreeSet::from_iter(body.target(*at).filter(|id| new.is_variable(*id)));

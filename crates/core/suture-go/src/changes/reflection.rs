@@ -1,6 +1,6 @@
 //! Tells which methods and types reflection can reach. It goes on using the descriptors of the old build.
 
-use std::collections::HashSet;
+use rustc_hash::FxHashSet;
 
 use super::pairs::Pairs;
 use crate::analysis::{Analysis, reach};
@@ -66,7 +66,7 @@ pub(super) fn is_searched(program: &Program<'_, '_>, kind: Id) -> bool {
     let near = reach(searchers.iter().copied(), DEPTH_MAX, |id| {
         analysis.users(id).filter(|user| analysis.is_function(*user))
     });
-    let (mut open, mut seen) = (Vec::new(), HashSet::new());
+    let (mut open, mut seen) = (Vec::new(), FxHashSet::default());
     for (user, at) in analysis.sites(kind) {
         open.extend(analysis.body(user).steps[at].writes.iter().map(|place| (user, Some(at), *place)));
     }

@@ -2,8 +2,9 @@
 //!
 //! Base patches have no debug information. So their code is analysed inside the new build, in place of its successors.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
+use rustc_hash::FxHashSet;
 use suture_diff::Options;
 
 use super::edits::Edits;
@@ -28,7 +29,7 @@ impl Changes<'_, '_> {
     pub(crate) fn compare_with_base(&mut self, running: &[Running], options: &Options) -> Vec<Id> {
         let (pairs, new) = (&self.pairs, self.pairs.new);
         let mut sides = [new, new].map(Analysis::new);
-        let in_base: HashSet<Id> = running.iter().map(|function| function.id).collect();
+        let in_base: FxHashSet<Id> = running.iter().map(|function| function.id).collect();
         for Running { id, code, links, .. } in running {
             sides[0].substitute(*id, Body::of_code(new, *id, code, links));
         }

@@ -2,8 +2,7 @@
 
 mod errors;
 
-use std::collections::HashSet;
-
+use rustc_hash::FxHashSet;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_diff::Options;
 
@@ -79,7 +78,7 @@ pub(super) fn compare(pairs: &Pairs<'_, '_>, options: &Options) -> Start {
 /// An initialiser whose calls lead to a function, and whether anything else can reach that.
 fn callers<'d>(program: &Program<'_, 'd>, function: Id) -> (Option<&'d str>, bool) {
     let (mut init, mut has_others) = (None, false);
-    let (mut open, mut seen) = (vec![function], HashSet::from([function]));
+    let (mut open, mut seen) = (vec![function], FxHashSet::from_iter([function]));
     while let Some(id) = open.pop() {
         if names::is_init(program.symbol(id).name) {
             init = init.or(Some(program.symbol(id).name));

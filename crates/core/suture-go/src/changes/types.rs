@@ -1,7 +1,8 @@
 //! Checks that new code can use the values, the types and the itabs that the process has.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
+use rustc_hash::FxHashSet;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_diff::Options;
 use suture_diff::classify::COMPATIBLE;
@@ -146,7 +147,7 @@ fn has_same_layout(pairs: &Pairs<'_, '_>, before: &Descriptor<'_, '_>, after: &D
 }
 
 /// The name and the signature of each method that an interface asks for.
-type Required<'d> = HashSet<(&'d [u8], &'d str)>;
+type Required<'d> = FxHashSet<(&'d [u8], &'d str)>;
 
 fn required<'d>(program: &Program<'_, 'd>) -> Required<'d> {
     let types = program.symbols().filter(|(_, symbol)| symbol.kind == Kind::Type);
@@ -277,7 +278,7 @@ fn pointer_has(program: &Program<'_, '_>, value: &Descriptor<'_, '_>, method: &[
 
 /// A type that is declared in a function is known by a number, which the compiler counts in its package.
 fn renumbered(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
-    let lost = |own: &Program<'_, '_>, other: &Program<'_, '_>| -> HashSet<String> {
+    let lost = |own: &Program<'_, '_>, other: &Program<'_, '_>| -> FxHashSet<String> {
         let types = own.symbols().map(|(_, symbol)| symbol).filter(|symbol| symbol.kind == Kind::Type);
         let numbered = types
             .filter(|symbol| other.namesake(symbol).is_none())

@@ -1,7 +1,6 @@
 //! The sections, symbols and references of a delta while it is made.
 
-use std::collections::HashMap;
-
+use rustc_hash::FxHashMap;
 use suture_delta::Delta;
 use suture_delta::format::TEMPLATE_PREFIX;
 use suture_delta::model::{
@@ -40,8 +39,8 @@ pub(super) struct Object {
     symbols: Vec<Symbol>,
     references: Vec<Reference>,
     /// The index of the reference to each address of the old build, and to the switch.
-    known: HashMap<Option<u64>, u32>,
-    in_base: HashMap<(String, u32), u32>,
+    known: FxHashMap<Option<u64>, u32>,
+    in_base: FxHashMap<(String, u32), u32>,
 }
 
 fn printable(name: &str) -> String {
@@ -56,8 +55,8 @@ impl Object {
             sections: Vec::new(),
             symbols: Vec::new(),
             references: Vec::new(),
-            known: HashMap::new(),
-            in_base: HashMap::new(),
+            known: FxHashMap::default(),
+            in_base: FxHashMap::default(),
         };
         for (name, kind) in PARTS {
             object.section(name, kind, Vec::new());

@@ -2,8 +2,7 @@
 //!
 //! The collector, stack growth, panics and profiles look each address up in it.
 
-use std::collections::HashMap;
-
+use rustc_hash::FxHashMap;
 use suture_delta::model::{RelocationKind, Target};
 
 use super::object::{Object, Part};
@@ -40,12 +39,12 @@ pub(super) struct Written {
 /// Texts that end with a zero byte. Offset 0 means none.
 struct Texts {
     bytes: Vec<u8>,
-    known: HashMap<String, u32>,
+    known: FxHashMap<String, u32>,
 }
 
 impl Texts {
     fn new() -> Self {
-        Self { bytes: vec![0], known: HashMap::new() }
+        Self { bytes: vec![0], known: FxHashMap::default() }
     }
 
     fn add(&mut self, text: &str) -> u32 {
@@ -83,7 +82,7 @@ impl Tables {
         object: &mut Object,
         new: &Program<'_, '_>,
         id: Id,
-        placed: &HashMap<Id, u32>,
+        placed: &FxHashMap<Id, u32>,
     ) -> Result<(), GoError> {
         let (layout, symbol) = (self.layout, new.symbol(id));
         let damaged = || GoError::Damaged(format!("the table of {}", symbol.name));

@@ -2,9 +2,8 @@
 //!
 //! The numbers of most kinds of symbols and relocations change between versions, so none is used but that of an address.
 
-use std::collections::HashMap;
-
 use object::read::archive::ArchiveFile;
+use rustc_hash::FxHashMap;
 use sha2::{Digest as _, Sha256};
 
 use super::Package;
@@ -53,8 +52,8 @@ pub(super) type Place = (usize, usize);
 pub(super) struct Objects<'d> {
     all: Vec<Object<'d>>,
     /// The compiler's object of each package, by the prefix of its symbols.
-    packages: HashMap<String, usize>,
-    by_name: HashMap<&'d str, Vec<Place>>,
+    packages: FxHashMap<String, usize>,
+    by_name: FxHashMap<&'d str, Vec<Place>>,
     pub(super) foreign_digest: [u8; 32],
 }
 
@@ -120,8 +119,8 @@ impl<'d> Objects<'d> {
     pub(super) fn read(packages: &[Package<'d>]) -> Result<Self, GoError> {
         let mut objects = Self {
             all: Vec::new(),
-            packages: HashMap::new(),
-            by_name: HashMap::new(),
+            packages: FxHashMap::default(),
+            by_name: FxHashMap::default(),
             foreign_digest: [0; 32],
         };
         let mut packages = packages.to_vec();

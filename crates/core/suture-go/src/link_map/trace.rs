@@ -3,8 +3,9 @@
 //! The symbol table places functions and variables. A relocation of a placed symbol names its target, and the
 //! linked field gives the target's address. A definition is placed only where the build has its bytes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use suture_elf::{Build, SymbolKind};
 
 use super::archive::{Definition, Meant, Objects, Relocation};
@@ -30,11 +31,11 @@ struct Tracer<'t, 'd> {
     /// Placed definitions whose references are still to be followed, and whether each is a function's data.
     open: Vec<(Id, Definition<'d>, bool)>,
     /// The placed symbols of the symbol table.
-    listed: HashMap<u64, Id>,
-    placed: HashMap<(u64, u32, &'d str), Id>,
-    by_name: HashMap<&'d str, &'t suture_elf::Symbol<'d>>,
+    listed: FxHashMap<u64, Id>,
+    placed: FxHashMap<(u64, u32, &'d str), Id>,
+    by_name: FxHashMap<&'d str, &'t suture_elf::Symbol<'d>>,
     by_address: BTreeMap<u64, &'t suture_elf::Symbol<'d>>,
-    types: HashMap<&'d [u8], Vec<Definition<'d>>>,
+    types: FxHashMap<&'d [u8], Vec<Definition<'d>>>,
     calls: Calls<'d>,
 }
 
@@ -56,11 +57,11 @@ pub(super) fn trace<'d>(
         objects,
         symbols: Vec::new(),
         open: Vec::new(),
-        listed: HashMap::new(),
-        placed: HashMap::new(),
+        listed: FxHashMap::default(),
+        placed: FxHashMap::default(),
         by_name: table().map(|symbol| (symbol.name, symbol)).collect(),
         by_address: sized.map(|symbol| (symbol.address, symbol)).collect(),
-        types: HashMap::new(),
+        types: FxHashMap::default(),
         calls: Calls::default(),
     };
     tracer.index_types();
@@ -95,7 +96,7 @@ impl<'d> Tracer<'_, 'd> {
     fn place_listed(&mut self) {
         // The symbol table has a full stop for each middle dot.
         let dotted = self.objects.names().filter(|name| name.contains('·'));
-        let dotted: HashMap<String, &str> = dotted.map(|name| (name.replace('·', "."), name)).collect();
+        let dotted: FxHashMap<String, &str> = dotted.map(|name| (name.replace('·', "."), name)).collect();
         for symbol in self.by_address.clone().into_values() {
             let name = symbol.name.trim_end_matches(".abi0");
             let mut definitions = self.objects.named(dotted.get(name).copied().unwrap_or(name));

@@ -497,6 +497,16 @@ func freshInRound(u *user, n int) { for i := 0; i < n; i++ { «|if u.rights[i] <
 func staleFirstMatch(u *user, n int) { for of := u; of != nil; of = of.next { if of.id == n { of.granted = 0«; break|» } } }
 func staleEachField(u *user, n int) { for of := u; of != nil; of = of.next { of.granted = of.«claim|id» + 1 } }
 func staleExpired(u *user, n int) { for key, age := range u.known { if age > «9|5» { delete(u.known, key) } } }
+func staleSecondCount(u *user, n int) { u.id++; println(); if n == 3 { «|u.id++;» return }; print(n); u.id++ }
+func staleSecondReset(u *user, n int) { u.granted = 0; println(); if n > «9|5» { u.granted = 0 }; print(n) }
+func staleFirstCount(u *user, n int) { if n > «9|5» { u.id++ }; println(); u.id++ }
+func staleLastReset(u *user, n int) { u.granted = 0; println(); u.granted = n; print(n)«|; u.granted = 0» }
+func staleEarlyRead(u *user, n int) { «u.granted = u.id; println(); u.id = n|u.id = n; println(); u.granted = u.id» }
+func staleOtherElement(u *user, n int) { u.rights[«n|u.id»] = 0; }
+func staleSecondObject(u *user, n int) { u.granted = 0; println(); «|u.next.granted = 0;» }
+func staleEarlySetter(u *user, n int) { «grant(u, n); println(); u.granted = 0;|u.granted = 0; println(); grant(u, n);» }
+func staleEarlyTest(u *user, n int) { «u.id++;|» println(); if u.id > 3 { u.granted = 1; }; print(n); «|u.id++;» }
+func staleEarlyGrant(u *user, n int) { «u.granted = 1;|» println(); if n == 3 { return; }; «|u.granted = 1;» print(n); }
 func freshSecondCheck(u *user, n int) { if !(n != 3«| && u.claim != 5») { u.id++; return }; println() }
 func freshBeforeBranch(u *user, n int) { «|if n > 99 { return };» if u.claim == 5 { u.id++ }; println() }
 func freshLock(u *user, n int) { «|u.lock.Lock();» u.id = n«|; u.lock.Unlock()» }
@@ -523,7 +533,9 @@ func answer(u *user, n int) {
 	staleShared(u, n); staleEvicted(u, n); staleFound(n); freshLock(u, n); u.shared.Delete(0)
 	staleSecondBranch(u, n); staleTwoBranches(u, n); staleOneBranch(u, n); staleTwice(u, n)
 	staleWider(u, n); staleWiderCall(u, n); staleThreshold(u, n); staleUnguarded(u, n)
-	freshSecondCheck(u, n); freshBeforeBranch(u, n)
+	freshSecondCheck(u, n); freshBeforeBranch(u, n); staleSecondCount(u, n); staleSecondReset(u, n)
+	staleFirstCount(u, n); staleLastReset(u, n); staleEarlyRead(u, n)
+	staleOtherElement(u, n); staleSecondObject(u, n); staleEarlySetter(u, n); staleEarlyTest(u, n); staleEarlyGrant(u, n)
 	staleSkipped(u, n); staleOtherTest(u, n); staleWiderRound(u, n); staleMoreRounds(u, n)
 	staleLastRound(u, n); staleTwiceARound(u, n); staleMerged(u, n); staleDefaulted(u, n)
 	freshBeforeRounds(u, n); freshInRound(u, n); staleFirstMatch(u, n); staleEachField(u, n); staleExpired(u, n)
@@ -541,6 +553,33 @@ fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
         .collect();
     expected.sort();
     let (_, built) = changed(INSTALLED, RECOMPUTED, "");
+    assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
+}
+
+const ROUNDS: &str = r#"package main
+import ("bufio"; "os")
+type user struct{ id, granted int }
+func staleNumber(n int) int { return n & «15|7» }
+func staleObject(n int) *user { return &user{n, n & «15|7»} }
+func staleOutput(rights *int, n int) { *rights = n & «15|7» }
+func staleStruct(n int) user { return user{n, n & «15|7»} }
+func freshNumber(n int) int { return n & «15|7» }
+func serve(lines *bufio.Scanner) {
+	number, object, output, own := 0, &user{}, 0, user{}
+	for lines.Scan() {
+		n, answer, rights := len(lines.Text()), 0, 0
+		if n > 9 { answer = freshNumber(n) }
+		if n < 9 { number, object, own = staleNumber(n), staleObject(n), staleStruct(n); staleOutput(&rights, n); output = rights }
+		println(number, object.granted, output, own.granted, answer)
+	}
+}
+func main() { serve(bufio.NewScanner(os.Stdin)) }
+"#;
+
+#[test]
+fn a_serving_loop_keeps_results_in_its_variables() {
+    let (_, built) = changed(INSTALLED, ROUNDS, "");
+    let expected = ["Number", "Object", "Output", "Struct"].map(|kind| format!("main.stale{kind}"));
     assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
 }
 

@@ -94,6 +94,38 @@ fn deep_old_results_are_found_in_each_java() {
     }
 }
 
+const ROUNDS: &str = r#"
+// app/Connection
+import java.util.concurrent.*;
+class Rules { int granted;
+    static int first() { return «15|7»; } static int number(int n) { return n & «15|7»; } static int fresh(int n) { return n & «15|7»; }
+    static Rules object(int n) { Rules own = new Rules(); own.granted = n & «15|7»; return own; } }
+class Connection { final SynchronousQueue<Integer> asked = new SynchronousQueue<>(); final Semaphore served = new Semaphore(0);
+    Object early() throws Exception { for (int rights = Rules.first();;) tell(asked.take() & rights); }
+    Object late() throws Exception { for (int rights = 0;; tell(rights)) if (asked.take() == 1) rights = Rules.number(15); }
+    Object made() throws Exception { for (Rules own = new Rules();; tell(own.granted)) if (asked.take() == 1) own = Rules.object(15); }
+    Object fresh() throws Exception { while (true) { int rights = 0; if (asked.take() == 1) rights = Rules.fresh(15); tell(rights); } }
+    void tell(int rights) { served.release(rights); }
+    String ask(Callable<Object> loop) { new Thread(new FutureTask<>(loop)).start(); try { asked.put(1); served.acquire(); return "served"; } catch (Exception e) { return "" + e; } } }
+class Early extends Connection { public String toString() { return ask(this::early); } }
+class Late extends Connection { public String toString() { return ask(this::late); } }
+class Made extends Connection { public String toString() { return ask(this::made); } }
+class Fresh extends Connection { public String toString() { return ask(this::fresh); } }
+"#;
+
+#[test]
+fn a_result_in_a_variable_of_a_serving_loop_counts_while_that_runs() {
+    let pair = jars(&format!("{MAIN}{ROUNDS}"), 8);
+    pair.diff();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(target.ask("Fresh"), "served");
+    done(&pair, &["apply"], &target);
+    done(&pair, &["toggle", "disable"], &target);
+    assert_eq!(["Early", "Late", "Made"].map(|class| target.ask(class)), ["served"; 3]);
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(already_run(&pair, &target), "Rules.first Rules.number Rules.object");
+}
+
 const HAZARDS: &str = r#"
 // app/State
 class Range { final long first = number(-1); static long number(int bits) { return bits «|& 0xffffffffL»; } boolean has(int bits) { return number(bits) == first; } }
@@ -425,6 +457,17 @@ class User {
     void whenOneBranch(int n) { if (n == 3) { calls++; hashCode(); } else if (claim == 5) { «calls++;|» notify(); } }
     void whenCaught(int n) { try { if (n == hashCode()) calls++; } catch (Error e) { «|calls++;» } }
     void whenTwice(int n) { calls++; hashCode(); «|if (n == 3) { calls++; }» }
+    void whenSecondCount(int n) { calls++; if (n == 3) { «|calls++;» return; } hashCode(); calls++; }
+    void whenSecondReset(int n) { role = 0; notify(); if (n > «9|5») { role = 0; } hashCode(); }
+    void whenFirstCount(int n) { if (n > «9|5») { calls++; } hashCode(); calls++; }
+    void whenLastReset(int n) { role = 0; notify(); role = n; hashCode(); «|role = 0;» }
+    void whenEarlyRead(int n) { «role = level; level = n;|level = n; role = level;» }
+    void whenOtherElement(int n) { rights[«n|calls»] = 0; }
+    void whenSecondObject(int n) { role = 0; hashCode(); «|group.role = 0;» }
+    void whenEarlySetter(int n) { «grant(n); hashCode(); role = 0;|role = 0; hashCode(); grant(n);» }
+    void whenEarlyTest(int n) { «calls++;|» hashCode(); if (calls > 3) { role = 1; } notify(); «|calls++;» }
+    void whenEarlyGrant(int n) { «role = 1;|» hashCode(); if (n == 3) { return; } «|role = 1;» notify(); }
+    void whenOtherKey(int n) { byGroup.put(«n|claim», list); }
     void whenWider(int n) { if (!(n != 3«| && claim != 5»)) { role = 0; } hashCode(); }
     void whenWiderCall(int n) { if (!(n != 3«| && claim != 5»)) { admit(0); } hashCode(); }
     void whenThreshold(int n) { if (n > «9|5») { role = 0; } hashCode(); }
@@ -439,6 +482,8 @@ class User {
     void filter() { list.removeIf(User::isExpired); }
     static boolean isExpired(int age) { return age > «9|5»; }
     void freshInRound(int n) { for (int i = 0; i < n; i++) { «|if (rights[i] < 0) return;» calls++; hashCode(); } }
+    void freshResumed() { while (true) switch (claim) { case 0: notify(); case 1: calls++; «break|return»; default: return; } }
+    void freshDelimiter(String text) { «for (int i = 0; i < 9; i++) if (text.charAt(i) == 10) { role = 0; break; }|if (text.charAt(0) == 10) role = 0; else throw new Error();» }
     void freshSecondCheck(int n) { if (!(n != 3«| && claim != 5»)) { calls++; return; } hashCode(); }
     void freshBeforeBranch(int n) { «|if (n > 99) { return; }» if (claim == 5) { calls++; } hashCode(); }
     void thrown(int n) { «|if (n > 99) { calls++; throw new Error(); }» claim = n; }
@@ -488,7 +533,9 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
         "added checked cleared copied counted element isExpired loopBreak loopExpired loopLonger loopSkipped \
          loopStart loopTwice loopWider masked moved nested other passed \
          setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed unparsed whenCaught \
-         whenOneBranch whenSecondBranch whenThreshold whenTwice whenTwoBranches whenUnguarded whenWider whenWiderCall \
+         whenEarlyGrant whenEarlyRead whenEarlySetter whenEarlyTest whenFirstCount whenLastReset whenOneBranch \
+         whenOtherElement whenOtherKey whenSecondBranch whenSecondCount whenSecondObject whenSecondReset \
+         whenThreshold whenTwice whenTwoBranches whenUnguarded whenWider whenWiderCall \
          withArgument withAtomic withAttempts withBonus withCallee withChoice withCondition withConstant \
          withCredit withDelegation withDepth withElement withFailure withFee withField withGroups withHelper \
          withKey withLogout withLoneReset withMask withObject withOperator withOrder withParameter withPart \

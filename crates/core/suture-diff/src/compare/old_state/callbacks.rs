@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::arguments::stored_by_call;
+use super::arguments::{Escape, stored_by_call};
 use super::graph::Site;
 use super::index::Target;
 use super::phases::{Paths, Phases};
@@ -44,13 +44,51 @@ fn calls_by_name(program: &Program<'_, '_>, function: EntityId) -> Vec<(EntityId
         tables.iter().chain([&function]).flat_map(|id| registrations(program, *id)).collect();
     let is_it = |source: &Source| matches!(source, Source::Content(place) if tables.contains(&place.0) || places.contains(place));
     let holders = tables.iter().copied().chain(places.iter().map(|place| place.0));
-    let mut found = Vec::new();
+    let mut found = local_calls(program, function).unwrap_or_default();
     for user in holders.flat_map(|id| index.users(id).take(USERS_MAX)).collect::<BTreeSet<_>>() {
         let values = program.values(user);
         let calls = values.calls.iter().filter(|(_, call)| call.pointer.iter().any(is_it));
         found.extend(calls.map(|(site, _)| (user, *site)));
     }
     found
+}
+
+/// Those through a local variable. `None` if the pointer can leave a function that takes it.
+fn local_calls(program: &Program<'_, '_>, function: EntityId) -> Option<Vec<(EntityId, Site)>> {
+    let (address, mut found) = (Source::Address((function, 0)), Vec::new());
+    program.index().pointers_to(function).is_empty().then_some(())?;
+    for user in program.index().users(function).filter(|user| takes(program, *user, function)) {
+        let values = program.values(user);
+        let (own, others): (Vec<_>, Vec<_>) =
+            values.calls.iter().partition(|(_, call)| call.pointer.contains(&address));
+        let is_used = |site, number| {
+            let calls_it = |callee| {
+                program
+                    .values(callee)
+                    .calls
+                    .values()
+                    .any(|call| call.pointer.contains(&Source::Argument(number)))
+            };
+            program.local_callee(user, site).is_some_and(calls_it)
+                || Escape::new(program).of_argument(user, site, number, 0)
+        };
+        let is_passed = others.iter().any(|(site, call)| {
+            call.arguments
+                .iter()
+                .enumerate()
+                .any(|(number, value)| value.contains(&address) && is_used(**site, number))
+        });
+        let is_stored = values.stores.iter().any(|store| store.value.contains(&address));
+        if own.is_empty() || is_passed || is_stored || values.returned.contains(&address) {
+            return None;
+        }
+        found.extend(own.iter().map(|(site, _)| (user, **site)));
+    }
+    Some(found)
+}
+
+fn takes(program: &Program<'_, '_>, user: EntityId, function: EntityId) -> bool {
+    program.graph(user).taken.contains(&Target::Local(function))
 }
 
 /// Whether early code may call a function through a pointer.
@@ -66,7 +104,7 @@ pub(super) fn is_hidden_constructor(program: &Program<'_, '_>, function: EntityI
 }
 
 pub(super) fn is_callback(program: &Program<'_, '_>, function: EntityId) -> bool {
-    let is_taken = |user| program.graph(user).taken.contains(&Target::Local(function));
+    let is_taken = |user| takes(program, user, function);
     !program.index().pointers_to(function).is_empty() || program.index().users(function).any(is_taken)
 }
 

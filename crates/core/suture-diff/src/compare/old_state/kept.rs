@@ -6,6 +6,7 @@ use super::arguments::{Escape, stored_by_call};
 use super::graph::Site;
 use super::phases::{Paths, Phase, Phases};
 use super::program::{Program, Wait};
+use super::rounds::{COPY_LEN, is_carried, is_served};
 use super::values::{Place, Source, Store};
 use super::{async_main, callbacks};
 use crate::names;
@@ -15,8 +16,6 @@ use crate::side::EntityId;
 const CALLERS_MAX: u32 = 200;
 /// Beyond so many callers, early code has stored input that the old code accepted, and no longer its answer.
 const ANSWER_CALLERS_MAX: u32 = 2;
-/// How far a slot may be from a changed member and still be copied with it, in bytes.
-const COPY_LEN: i64 = 16;
 
 /// How much is known of the difference that the fix makes to a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -160,7 +159,11 @@ impl<'a, 'd> Search<'a, 'd> {
                 return Some(Holder::Variable(variable));
             }
         }
-        if self.is_default && product == Product::Object && self.is_served(function, site, pointer, offset) {
+        let is_copied = |source: &Source| matches!(source, Source::Frame(start) if is_carried(program, function, site, Some((*start, offset))));
+        if self.lasts_in(function, product)
+            && (product == Product::Object && is_served(program, function, site, pointer, offset)
+                || pointer.iter().any(is_copied))
+        {
             return Some(Holder::Frame(function));
         }
         // A callee has looked the pointer up, or has written it to the stack, as `epoll_wait` does.
@@ -205,29 +208,9 @@ impl<'a, 'd> Search<'a, 'd> {
         })
     }
 
-    /// Whether `site` is in a loop that waits for input, and the object behind the pointer is older than that loop.
-    fn is_served(&self, function: EntityId, site: Site, pointer: &[Source], offset: i64) -> bool {
-        let program = self.program;
-        let (graph, values) = (program.graph(function), program.values(function));
-        let is_older = |source: &Source, sites: &BTreeSet<Site>| {
-            let Source::Frame(start) = *source else { return matches!(source, Source::Argument(_)) };
-            let is_member =
-                |slot: i64| (0..COPY_LEN).contains(&start.wrapping_add(offset).wrapping_sub(slot));
-            let slots = values.slots.iter().filter(|(_, slot)| *slot >= start && is_member(*slot));
-            let stores = values.stores.iter().filter(|store| store.base.contains(source));
-            let calls = values.calls.iter().filter(|(_, call)| call.arguments[0].contains(source));
-            let mut writers = slots
-                .map(|(at, _)| *at)
-                .chain(stores.map(|store| store.site))
-                .chain(calls.map(|(at, _)| *at));
-            writers.any(|writer| !sites.contains(&writer) && graph.after(writer)[site])
-        };
-        !self.phases.vacated.contains(&function)
-            && program.loops(function).iter().any(|sites| {
-                sites.contains(&site)
-                    && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
-                    && pointer.iter().any(|source| is_older(source, sites))
-            })
+    /// Whether a value counts if the variables of a function keep it.
+    fn lasts_in(&self, function: EntityId, product: Product) -> bool {
+        self.is_default && product != Product::Answer && !self.phases.vacated.contains(&function)
     }
 
     /// The variable behind a pointer, also if a look-up in that variable has returned the pointer.
@@ -295,6 +278,12 @@ impl<'a, 'd> Search<'a, 'd> {
                     return Some(found);
                 }
             }
+        }
+        if self.lasts_in(function, product)
+            && is_it(&Source::Result(origin))
+            && is_carried(program, function, origin, None)
+        {
+            return Some(Holder::Frame(function));
         }
         let is_returned = values.returned.iter().any(is_it) && program.has_result(function);
         if is_returned {

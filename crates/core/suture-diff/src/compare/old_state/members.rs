@@ -34,6 +34,7 @@ struct Read {
 pub(super) fn unset(
     maker: &Change<'_, '_>,
     changes: &[Change<'_, '_>],
+    transient_users: &BTreeSet<EntityId>,
     is_compatible: bool,
 ) -> Option<Refusal> {
     let before = written(maker.old, false);
@@ -56,7 +57,15 @@ pub(super) fn unset(
             }
         })
     };
-    let user = changes.iter().filter(|change| change.old.function != maker.old.function).find(relies)?;
+    // Their offsets move with the new layout of a type that has no live values, and Rust leaves no other member unset.
+    let is_shifted = |own: &Change<'_, '_>| {
+        transient_users.contains(&own.new.function)
+            && names::is_rust(own.new.program.side.entity(own.new.function).name)
+    };
+    let is_other = |own: &&Change<'_, '_>| {
+        own.old.function != maker.old.function && (is_compatible || !is_shifted(maker) || !is_shifted(own))
+    };
+    let user = changes.iter().filter(is_other).find(relies)?;
     let program = maker.old.program;
     let message = format!(
         "it now sets a value that is unset in the process, and the new {} uses that without a test",

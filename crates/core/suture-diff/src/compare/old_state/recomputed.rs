@@ -110,7 +110,10 @@ fn stores<'a, 'd>(
         }
         for (bytes, value, role) in described(version, &write, bytes, own, at) {
             let member = (object, bytes.start, bytes.end, makers.clone());
-            found.push((member, Store { at: write.site, value, role, detail: write.clone() }));
+            found.push((
+                member,
+                Store { at: write.site, address: own.address(at), value, role, detail: write.clone() },
+            ));
         }
     }
     found

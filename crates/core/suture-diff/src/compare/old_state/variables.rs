@@ -216,7 +216,11 @@ pub(super) fn renumbered(changes: &[Change<'_, '_>]) -> BTreeSet<EntityId> {
 
 /// Refuses a larger allocation whose old objects live on, if other new code has a bound that only fits the new size.
 pub(super) fn outgrown(maker: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> Option<Refusal> {
-    let number = |source: &Source| if let Source::Number(number) = source { Some(*number) } else { None };
+    // No allocation is larger, so Rust uses the numbers above as the tags of enums.
+    let number = |source: &Source| match *source {
+        Source::Number(number) if i64::try_from(number).is_ok() => Some(number),
+        _ => None,
+    };
     let sizes = |Version { program, function, .. }: Version<'_, '_>| -> BTreeSet<u64> {
         let values = program.values(function);
         let calls = values.calls.iter().filter(|(site, _)| program.allocates(function, **site));

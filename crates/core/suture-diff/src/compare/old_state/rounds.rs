@@ -1,0 +1,237 @@
+//! Finds values that a serving loop keeps in its own variables, such as the rights of its connection.
+
+use std::collections::BTreeSet;
+
+use iced_x86::{Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
+use rustc_hash::FxHashSet;
+
+use super::arities::ARGUMENTS;
+use super::graph::Site;
+use super::library;
+use super::program::{Program, Wait};
+use super::values::Source;
+use crate::dataflow::{reads, writes};
+use crate::names;
+use crate::side::EntityId;
+
+/// How far a slot may be from a changed member and still be copied with it, in bytes.
+pub(super) const COPY_LEN: i64 = 16;
+/// The registers that a call preserves (psABI x86-64, 3.2.1).
+const PRESERVED: [Register; 6] =
+    [Register::RBX, Register::RBP, Register::R12, Register::R13, Register::R14, Register::R15];
+
+/// Where the first byte of a value is.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Location {
+    /// With the offset in the register.
+    Register(Register, i64),
+    Slot(i64),
+    Flags,
+}
+
+/// Whether `site` is in a loop that waits for input, and the object behind the pointer is older than that loop.
+pub(super) fn is_served(
+    program: &Program<'_, '_>,
+    function: EntityId,
+    site: Site,
+    pointer: &[Source],
+    offset: i64,
+) -> bool {
+    let (graph, values) = (program.graph(function), program.values(function));
+    let is_older = |source: &Source, sites: &BTreeSet<Site>| {
+        let Source::Frame(start) = *source else { return matches!(source, Source::Argument(_)) };
+        let is_member = |slot: i64| (0..COPY_LEN).contains(&start.wrapping_add(offset).wrapping_sub(slot));
+        let slots = values.slots.iter().filter(|(_, slot)| *slot >= start && is_member(*slot));
+        let stores = values.stores.iter().filter(|store| store.base.contains(source));
+        let calls = values.calls.iter().filter(|(_, call)| call.arguments[0].contains(source));
+        let mut writers =
+            slots.map(|(at, _)| *at).chain(stores.map(|store| store.site)).chain(calls.map(|(at, _)| *at));
+        writers.any(|writer| !sites.contains(&writer) && graph.after(writer)[site])
+            && !is_temporary(program, function, site, start)
+    };
+    program.loops(function).iter().any(|sites| {
+        sites.contains(&site)
+            && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
+            && pointer.iter().any(|source| is_older(source, sites))
+    })
+}
+
+/// Whether a call of Rust returns its result at `start` in the frame, and that is dropped before the next wait.
+/// Earlier writers then only share the slot.
+fn is_temporary(program: &Program<'_, '_>, function: EntityId, site: Site, start: i64) -> bool {
+    let values = program.values(function);
+    let Some(call) = values.calls.get(&site).filter(|call| call.arguments[0] == [Source::Frame(start)])
+    else {
+        return false;
+    };
+    let pointed = call
+        .pointer
+        .iter()
+        .filter_map(|source| if let Source::Address((id, 0)) = source { Some(*id) } else { None });
+    let callees = program.local_callee(function, site).into_iter().chain(pointed);
+    let mut lens = callees
+        .filter(|id| names::is_rust(program.side.entity(*id).name))
+        .filter_map(|id| program.aggregate_result_len(id));
+    let Some(len) = lens.find(|len| *len > 16) else { return false };
+    let is_part = |source: &Source| matches!(source, Source::Frame(slot) | Source::Slot(slot) if (start..start.saturating_add_unsigned(len)).contains(slot));
+    // The way out of the loop drops what it has kept, so the drop must be in the loop.
+    let round = program
+        .graph(function)
+        .reach(site, &|from, _| from == site || !program.waits(function, from, Wait::EventOrInput));
+    values.calls.iter().any(|(at, call)| {
+        round[*at]
+            && library::frees(program.callee(function, *at))
+            && call.arguments[0].iter().any(is_part)
+            && program.graph(function).after(*at)[site]
+    })
+}
+
+/// Whether a loop uses a value of the call at `origin` for a later request.
+/// The value is its result, or else it is at an offset of the `output` that starts at a slot.
+pub(super) fn is_carried(
+    program: &Program<'_, '_>,
+    function: EntityId,
+    origin: Site,
+    output: Option<(i64, i64)>,
+) -> bool {
+    let (graph, loops) = (program.graph(function), program.loops(function));
+    let is_wait = |site: &Site| {
+        loops.iter().any(|sites| sites.contains(site)) && program.waits(function, *site, Wait::EventOrInput)
+    };
+    let waits: BTreeSet<_> = graph.calls.keys().copied().filter(is_wait).collect();
+    loops.iter().filter(|sites| !sites.is_disjoint(&waits)).any(|sites| {
+// A use that only the origin leads to belongs to the same request.
+let without = graph.reach(graph.entry, &|from, _| from != origin || !sites.contains(&origin));
+let first = output.map_or(Location::Register(Register::RAX, 0), |(start, offset)| Location::Slot(start.wrapping_add(offset)));
+let (mut walk, mut seen) = (Walk { program, function, info: InstructionInfoFactory::new() }, FxHashSet::default());
+let mut open: Vec<_> = graph.next[origin].iter().map(|site| (*site, first, false)).collect();
+while let Some(state @ (site, location, has_waited)) = open.pop() {
+let is_wait = waits.contains(&site) && sites.contains(&site);
+// `is_served` decides on the output itself, whose slot other calls may fill.
+if !seen.insert(state) || is_wait && location == first { continue; }
+let (is_used, next) = walk.step(site, location);
+let is_lent = || matches!(location, Location::Slot(slot) if walk.lends(site, slot, output.map_or(0, |(_, offset)| offset), sites));
+if has_waited && without[site] && sites.contains(&site) && (is_used || is_lent()) { return true; }
+for location in next {
+open.extend(graph.next[site].iter().map(|site| (*site, location, has_waited || is_wait)));
+}
+}
+false
+})
+}
+
+struct Walk<'a, 'd> {
+    program: &'a Program<'a, 'd>,
+    function: EntityId,
+    info: InstructionInfoFactory,
+}
+
+impl Walk<'_, '_> {
+    /// Whether an instruction does more with a value than to copy it, and where the value is afterwards.
+    fn step(&mut self, site: Site, location: Location) -> (bool, Vec<Location>) {
+        let graph = self.program.graph(self.function);
+        if graph.calls.contains_key(&site) {
+            return match location {
+                Location::Register(register, _) => (
+                    ARGUMENTS.contains(&register),
+                    Vec::from_iter(PRESERVED.contains(&register).then_some(location)),
+                ),
+                Location::Slot(slot) => {
+                    (false, [location].into_iter().chain(self.copy(site, slot)).collect())
+                }
+                Location::Flags => (false, Vec::new()),
+            };
+        }
+        let (instruction, slot) = (&graph.code[site], graph.slot(site));
+        let info = self.info.info(instruction);
+        let (accesses, offset): (Vec<_>, _) = match location {
+            Location::Register(register, offset) => {
+                let own =
+                    info.used_registers().iter().filter(|used| used.register().full_register() == register);
+                (own.map(iced_x86::UsedRegister::access).collect(), offset)
+            }
+            Location::Slot(own) => {
+                let offset = slot.map_or(-1, |slot| own.wrapping_sub(slot));
+                let own = info.used_memory().iter().filter(|used| {
+                    usize::try_from(offset).is_ok_and(|offset| offset < used.memory_size().size())
+                });
+                (own.map(iced_x86::UsedMemory::access).collect(), offset)
+            }
+            Location::Flags => {
+                let both = [
+                    (instruction.rflags_read(), OpAccess::Read),
+                    (instruction.rflags_modified(), OpAccess::Write),
+                ];
+                (both.into_iter().filter(|(flags, _)| *flags != 0).map(|(_, access)| access).collect(), 0)
+            }
+        };
+        let is_read = accesses.iter().any(|access| reads(*access));
+        let is_lost = accesses.iter().any(|access| matches!(access, OpAccess::Write | OpAccess::ReadWrite));
+        let mut next = Vec::from_iter((!is_lost).then_some(location));
+        if is_read && !is_sum(instruction) {
+            next.extend((instruction.rflags_modified() != 0).then_some(Location::Flags));
+            next.extend(match instruction.op0_kind() {
+                _ if !writes(info.op0_access()) => None,
+                OpKind::Register => {
+                    Some(Location::Register(instruction.op0_register().full_register(), offset))
+                }
+                _ => slot.map(|slot| Location::Slot(slot.wrapping_add(offset))),
+            });
+        }
+        let is_copy = matches!(
+            instruction.mnemonic(),
+            Mnemonic::Mov | Mnemonic::Movaps | Mnemonic::Movups | Mnemonic::Movdqa | Mnemonic::Movdqu
+        ) && (slot.is_some() || info.used_memory().is_empty());
+        (is_read && !is_copy, next)
+    }
+
+    /// The slot to which a call of `memcpy` copies another.
+    fn copy(&self, site: Site, slot: i64) -> Option<Location> {
+        let values = self.program.values(self.function);
+        let [to, from, len, ..] = &values.calls.get(&site)?.arguments;
+        let ([Source::Frame(to)], [Source::Frame(from)], [Source::Number(len)]) =
+            (&to[..], &from[..], &len[..])
+        else {
+            return None;
+        };
+        let offset = u64::try_from(slot.wrapping_sub(*from)).ok().filter(|offset| offset < len)?;
+        library::copies(self.program.callee(self.function, site))
+            .then(|| Location::Slot(to.wrapping_add_unsigned(offset)))
+    }
+
+    /// Whether an instruction takes the address of a copy that has a `slot` at an `offset`, or of an object with
+    /// that slot which is older than the loop.
+    fn lends(&self, site: Site, slot: i64, offset: i64, round: &BTreeSet<Site>) -> bool {
+        let graph = self.program.graph(self.function);
+        let taken = |at: Site| match graph.code[at].mnemonic() {
+            Mnemonic::Lea => graph.slot(at),
+            Mnemonic::Mov if graph.code[at].op1_register() == Register::RSP => Some(graph.depths()[at]),
+            _ => None,
+        };
+        // A compiler may keep the address in a register from before the loop.
+        let values = self.program.values(self.function);
+        let passed = values.calls.get(&site).into_iter().flat_map(|call| call.arguments.iter().flatten());
+        let passed =
+            passed.filter_map(|source| if let Source::Frame(start) = source { Some(*start) } else { None });
+        let is_initialised = |&(at, start): &(Site, i64)| {
+            !round.contains(&at)
+                && usize::try_from(slot.wrapping_sub(start))
+                    .is_ok_and(|offset| offset < graph.code[at].memory_size().size())
+        };
+        taken(site).into_iter().chain(passed).any(|start| {
+            start.wrapping_add(offset) == slot
+                || start <= slot
+                    && values.slots.iter().any(is_initialised)
+                    && (0..graph.code.len()).filter_map(taken).all(|other| other <= start || other > slot)
+        })
+    }
+}
+
+/// A sum of two values is a counter or a position.
+fn is_sum(instruction: &Instruction) -> bool {
+    match instruction.mnemonic() {
+        Mnemonic::Add | Mnemonic::Sub | Mnemonic::Xor => instruction.try_immediate(1).is_err(),
+        Mnemonic::Lea => instruction.memory_index() != Register::None,
+        name => matches!(name, Mnemonic::Adc | Mnemonic::Sbb),
+    }
+}
