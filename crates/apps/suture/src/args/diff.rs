@@ -47,7 +47,8 @@ pub(crate) struct ComparisonArgs {
     /// Keep or overwrite the live value of a variable whose initial value changed
     ///
     /// Without this option such a change is refused. If a new variable may be the successor of one
-    /// that is gone, `keep` says that it is, and `overwrite` that it is reinitialised. Can be repeated.
+    /// that is gone, `keep` says that it is, and `overwrite` that it is reinitialised. For a function,
+    /// `keep` says that its old results are harmless. Can be repeated.
     #[arg(long, value_name = "NAME=keep|overwrite")]
     pub(crate) data: Vec<DataChoice>,
 

@@ -210,9 +210,9 @@ impl Walk<'_, '_> {
         };
         // A compiler may keep the address in a register from before the loop.
         let values = self.program.values(self.function);
-        let passed = values.calls.get(&site).into_iter().flat_map(|call| call.arguments.iter().flatten());
-        let passed =
-            passed.filter_map(|source| if let Source::Frame(start) = source { Some(*start) } else { None });
+        let passed = values.calls.get(&site).into_iter().flat_map(|call| &call.arguments);
+        let passed = passed
+            .filter_map(|value| if let [Source::Frame(start)] = value[..] { Some(start) } else { None });
         let is_initialised = |&(at, start): &(Site, i64)| {
             !round.contains(&at)
                 && usize::try_from(slot.wrapping_sub(start))
