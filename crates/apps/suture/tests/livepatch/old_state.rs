@@ -54,6 +54,9 @@ fn a_serving_loop_keeps_results_in_its_variables() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
         lists_the_stale(&Pair::build("c/rounds.c", compiler), 4);
     }
+    for compiler in ["g++ -O0", "g++ -O2"] {
+        lists_the_stale(&Pair::build("cpp/rounds.cpp", compiler), 5);
+    }
     lists_the_stale(&Pair::build_rust("rust/replies.rs", "-O -C codegen-units=1"), 1);
 }
 

@@ -14,8 +14,8 @@ use super::origins::Origin;
 use super::program::{Id, Program, Side};
 use super::writes::{Write, all_writes, is_in_new_object, is_kept, writes};
 
-const IASTORE: u8 = 0x4f;
-const AASTORE: u8 = 0x53;
+pub(super) const IASTORE: u8 = 0x4f;
+pub(super) const AASTORE: u8 = 0x53;
 const IFNULL: u8 = 0xc6;
 
 pub(super) fn moved<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {

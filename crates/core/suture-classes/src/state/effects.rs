@@ -80,7 +80,7 @@ pub(super) struct Trace<'t, 'p> {
     /// The places whose value differs.
     values: BTreeSet<usize>,
     /// Those among them that call a method with another result.
-    results: BTreeSet<usize>,
+    pub(super) results: BTreeSet<usize>,
     /// The branches and calls that may reject other input than before.
     checks: BTreeSet<usize>,
     /// The writes that differ, each with its place.
@@ -153,13 +153,6 @@ impl<'p> Trace<'_, 'p> {
             || sources.len() > 1
                 && self.flow.producers(sources).len() > 1
                 && sources.iter().any(|node| self.is_chosen(*node, place))
-    }
-
-    /// Whether a node is the result of a changed callee, or what one field, call or cast makes of such a result.
-    pub(super) fn is_result(&self, node: usize) -> bool {
-        self.results.contains(&node)
-            || self.flow.operands.get(node).is_some_and(|operands| operands.len() == 1)
-                && self.flow.operand(node, 0).iter().any(|from| self.results.contains(from))
     }
 
     /// Whether an instruction returns or stores the very result of a changed callee, and nothing that is derived from it.

@@ -1,27 +1,63 @@
 //! Finds results that a serving loop keeps in its own variables, such as the rights of its connection.
 
-use suture_classfile::opcode::INVOKEVIRTUAL;
+use suture_classfile::opcode::{GOTO, INVOKEVIRTUAL};
 use suture_classfile::{Instruction, Member};
 
+use super::conditions::{AASTORE, IASTORE};
 use super::effects::Trace;
+use super::idioms;
 use super::program::{Program, Side};
+use super::writes::{DSUB, IADD};
 
 /// How many calls below a loop its wait may be.
 const WAIT_DEPTH: u32 = 3;
+/// How many operations may lie between a result and its variable.
+const OPERATIONS_MAX: u32 = 2;
 
 /// Whether a loop that waits for input uses a changed result, from a variable that is older than the loop.
 pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>) -> bool {
     let flow = trace.flow;
     flow.instructions.iter().enumerate().any(|(end, last)| {
         let Instruction::Jump(_, start) = *last else { return false };
-        let is_kept = |nodes: Vec<usize>| {
-            nodes.iter().any(|node| trace.is_result(*node))
-                && nodes.iter().any(|node| *node < start || *node >= flow.instructions.len())
+        let is_older = |node: &usize| *node < start || *node >= flow.instructions.len();
+        let is_kept = |place: usize| {
+            let all: Vec<_> = (0..flow.operands[place].len()).map(|slot| flow.operand(place, slot)).collect();
+            let is_added =
+                adds(&flow.instructions[place]) && all.first().is_some_and(|to| to.iter().any(is_older));
+            all.iter().any(|nodes| {
+                (is_added || nodes.iter().any(is_older))
+                    && nodes.iter().any(|node| is_result(trace, *node, OPERATIONS_MAX))
+            })
         };
-        (start..=end)
-            .any(|place| (0..flow.operands[place].len()).any(|slot| is_kept(flow.operand(place, slot))))
+        start <= end
+            && (start..=end).any(is_kept)
             && waits(program, &flow.instructions[start..=end], WAIT_DEPTH)
     })
+}
+
+/// Whether a node is the result of a changed callee, or is computed from one. A sum is a counter or a position.
+fn is_result(trace: &Trace<'_, '_>, node: usize, operations: u32) -> bool {
+    let flow = trace.flow;
+    let from = match flow.instructions.get(..=node) {
+        None | Some([.., Instruction::Plain(IADD..=DSUB)]) => return false,
+        // A comparison yields one of two constants.
+        Some([.., Instruction::Jump(_, other), _, Instruction::Jump(GOTO, end), _])
+            if (*other, *end) == (node, node + 1) =>
+        {
+            node - 3
+        }
+        _ => node,
+    };
+    let mut sources = (0..flow.operands[from].len()).flat_map(|slot| flow.operand(from, slot));
+    trace.results.contains(&node)
+        || operations > 0 && sources.any(|source| is_result(trace, source, operations - 1))
+}
+
+fn adds(instruction: &Instruction) -> bool {
+    match instruction {
+        Instruction::Member(INVOKEVIRTUAL.., method) => idioms::adds_to_collection(method),
+        _ => matches!(instruction, Instruction::Plain(IASTORE..=AASTORE)),
+    }
 }
 
 fn waits(program: &Program<'_>, code: &[Instruction], depth: u32) -> bool {

@@ -10,8 +10,8 @@ use super::idioms;
 use super::origins::Origin;
 use super::program::{Id, Program, Side};
 
-const IADD: u8 = 0x60;
-const DSUB: u8 = 0x67;
+pub(super) const IADD: u8 = 0x60;
+pub(super) const DSUB: u8 = 0x67;
 
 /// An instruction that sets a field, or changes the array or collection in it.
 pub(super) struct Write<'p> {

@@ -1,6 +1,7 @@
 //! Follows a value through calls and channels, to a place that outlives a request.
 
 mod owners;
+mod rounds;
 
 use std::collections::VecDeque;
 
@@ -246,15 +247,6 @@ impl<'a, 'd> Search<'a, 'd> {
             && is_outside(outer, call)
             && is_outside(context.function, origin)
             && !is_outside(context.function, Some(at))
-    }
-
-    /// Whether a serving loop of the program gets the value for one request, and uses it for a later one.
-    fn is_set_in_loop(&self, context: &Context, origin: Option<usize>, used: (usize, Place)) -> bool {
-        context.change == Change::Computed
-            && context.calls.is_empty()
-            && (context.is_certain || context.distance == 1)
-            && !names::is_standard(self.analysis.name(context.function))
-            && origin.is_some_and(|origin| self.analysis.is_carried(context.function, origin, used))
     }
 
     fn stored(&mut self, context: &Context, at: usize) {

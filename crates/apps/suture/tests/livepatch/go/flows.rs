@@ -563,14 +563,17 @@ func staleNumber(n int) int { return n & «15|7» }
 func staleObject(n int) *user { return &user{n, n & «15|7»} }
 func staleOutput(rights *int, n int) { *rights = n & «15|7» }
 func staleStruct(n int) user { return user{n, n & «15|7»} }
+func staleEntry(n int) int { return n & «15|7» }
+func staleFlag(n int) int { return n & «15|7» }
 func freshNumber(n int) int { return n & «15|7» }
 func serve(lines *bufio.Scanner) {
-	number, object, output, own := 0, &user{}, 0, user{}
+	number, object, output, own, known, isAdmin := 0, &user{}, 0, user{}, map[int]int{}, false
 	for lines.Scan() {
 		n, answer, rights := len(lines.Text()), 0, 0
 		if n > 9 { answer = freshNumber(n) }
 		if n < 9 { number, object, own = staleNumber(n), staleObject(n), staleStruct(n); staleOutput(&rights, n); output = rights }
-		println(number, object.granted, output, own.granted, answer)
+		if n < 5 { known[n], isAdmin = staleEntry(n), staleFlag(n) > 3 }
+		println(number, object.granted, output, own.granted, known[n-9], isAdmin, answer)
 	}
 }
 func main() { serve(bufio.NewScanner(os.Stdin)) }
@@ -579,7 +582,8 @@ func main() { serve(bufio.NewScanner(os.Stdin)) }
 #[test]
 fn a_serving_loop_keeps_results_in_its_variables() {
     let (_, built) = changed(INSTALLED, ROUNDS, "");
-    let expected = ["Number", "Object", "Output", "Struct"].map(|kind| format!("main.stale{kind}"));
+    let expected =
+        ["Entry", "Flag", "Number", "Object", "Output", "Struct"].map(|kind| format!("main.stale{kind}"));
     assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
 }
 

@@ -296,9 +296,13 @@ impl<'a, 'd> Search<'a, 'd> {
     /// Whether a store sets up an object of the caller, or a variable on which another function decides.
     fn is_configured(&self, function: EntityId, store: &Store) -> bool {
         let program = self.program;
-        if program.graph(function).calls.contains_key(&store.site)
-            || program.loops(function).iter().any(|sites| sites.contains(&store.site))
-        {
+        let graph = program.graph(function);
+        let fills_buffer = |sites: &BTreeSet<Site>| {
+            sites.contains(&store.site)
+                && (graph.code[store.site].memory_size().size() == 1
+                    || !sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput)))
+        };
+        if graph.calls.contains_key(&store.site) || program.loops(function).iter().any(fills_buffer) {
             return false;
         }
         let Some(place) = store.places().next().or_else(|| program.variable_behind(&store.base)) else {

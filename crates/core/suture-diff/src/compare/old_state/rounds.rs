@@ -20,6 +20,9 @@ pub(super) const COPY_LEN: i64 = 16;
 const PRESERVED: [Register; 6] =
     [Register::RBX, Register::RBP, Register::R12, Register::R13, Register::R14, Register::R15];
 
+/// The end of the mangled name of `std::string::operator=(std::string&&)`.
+const MOVES_STRING: &str = "aSEOS4_";
+
 /// Where the first byte of a value is.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Location {
@@ -111,7 +114,7 @@ let is_wait = waits.contains(&site) && sites.contains(&site);
 if !seen.insert(state) || is_wait && location == first { continue; }
 let (is_used, next) = walk.step(site, location);
 let is_lent = || matches!(location, Location::Slot(slot) if walk.lends(site, slot, output.map_or(0, |(_, offset)| offset), sites));
-if has_waited && without[site] && sites.contains(&site) && (is_used || is_lent()) { return true; }
+if sites.contains(&site) && (has_waited && without[site] || walk.fills_container(site)) && (is_used || is_lent()) { return true; }
 for location in next {
 open.extend(graph.next[site].iter().map(|site| (*site, location, has_waited || is_wait)));
 }
@@ -134,7 +137,12 @@ impl Walk<'_, '_> {
             return match location {
                 Location::Register(register, _) => (
                     ARGUMENTS.contains(&register),
-                    Vec::from_iter(PRESERVED.contains(&register).then_some(location)),
+                    Vec::from_iter(
+                        PRESERVED
+                            .contains(&register)
+                            .then_some(location)
+                            .or_else(|| self.result(site, register)),
+                    ),
                 ),
                 Location::Slot(slot) => {
                     (false, [location].into_iter().chain(self.copy(site, slot)).collect())
@@ -183,6 +191,31 @@ impl Walk<'_, '_> {
             Mnemonic::Mov | Mnemonic::Movaps | Mnemonic::Movups | Mnemonic::Movdqa | Mnemonic::Movdqu
         ) && (slot.is_some() || info.used_memory().is_empty());
         (is_read && !is_copy, next)
+    }
+
+    /// Whether a call changes a container that is older than its loop.
+    fn fills_container(&self, site: Site) -> bool {
+        let Self { program, function, .. } = *self;
+        program.values(function).calls.get(&site).is_some_and(|call| {
+            let name = program.callee(function, site);
+            (library::changes_container(name) || name.ends_with(MOVES_STRING))
+                && is_served(program, function, site, &call.arguments[program.receiver(function, site)], 0)
+        })
+    }
+
+    /// Where a callee leaves a result that it makes of an argument.
+    fn result(&self, site: Site, argument: Register) -> Option<Location> {
+        let Self { program, function, .. } = *self;
+        let (number, callee) =
+            (ARGUMENTS.iter().position(|own| *own == argument)?, program.local_callee(function, site)?);
+        match program.values(function).calls.get(&site)?.arguments[0][..] {
+            [Source::Frame(slot)] if program.receiver(function, site) == 1 => {
+                (number < program.argument_registers(callee)?).then_some(Location::Slot(slot))
+            }
+            _ => (program.has_result(callee)
+                && program.values(callee).returned.contains(&Source::Argument(number)))
+            .then_some(Location::Register(Register::RAX, 0)),
+        }
     }
 
     /// The slot to which a call of `memcpy` copies another.
