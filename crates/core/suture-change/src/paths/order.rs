@@ -14,6 +14,13 @@ impl Paths {
         !self.following(&[earlier], &[later], &[]).is_empty()
     }
 
+    /// Those of the instructions that can run after another of them, in one round of the loops around all of them.
+    pub fn successive(&self, sites: &[usize]) -> Vec<usize> {
+        let mut headers = self.headers(sites);
+        headers.retain(|header| sites.iter().all(|at| self.headers(&[*at]).contains(header)));
+        self.following(sites, sites, &headers)
+    }
+
     /// Whether only one version can run an instruction of the second group after one of the first.
     /// One that belongs to a new check doesn't count.
     pub fn is_reordered(&self, was: [&[usize]; 2], new: &Self, is: [&[usize]; 2]) -> bool {

@@ -1,4 +1,4 @@
-//! Finds fields that the fix changes in other cases or in another order than before, such as a count that a second branch raises.
+//! Finds fields that the fix changes in other cases or in another order than before.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -17,7 +17,13 @@ pub(super) fn overwrites_other<T>(
 ) -> bool {
     let [was, is] = sites(all, &store.value);
     let mut others = all[0].iter().filter(|other| other.value != store.value);
+    // The many stores of a large `switch` exclude each other, and need not be compared in pairs.
+    let is_later = |(side, own): (usize, &Vec<usize>)| {
+        let sites: Vec<_> = all[side].iter().map(|store| store.at).collect();
+        versions[side].paths().successive(&sites).iter().any(|at| own.contains(at))
+    };
     was[0] == store.at
+        && [&was, &is].into_iter().enumerate().any(is_later)
         && others.any(|other| {
             let [old, new] = sites(all, &other.value);
             versions[0].paths().is_reordered([&old, &was], &versions[1].paths(), [&new, &is])
