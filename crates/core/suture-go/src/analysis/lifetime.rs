@@ -236,19 +236,6 @@ impl<'a, 'd> Search<'a, 'd> {
         }
     }
 
-    /// Whether a goroutine gets the value once, and uses it in its serving loop.
-    fn is_held_in_loop(&self, context: &Context, origin: Option<usize>, at: usize) -> bool {
-        let analysis = self.analysis;
-        let (outer, call) =
-            context.calls.first().map_or((context.function, origin), |(id, at)| (*id, Some(*at)));
-        let is_outside = |id, at: Option<usize>| at.is_none_or(|at| !analysis.serving(id).contains(&at));
-        context.calls.len() <= 1
-            && (analysis.name(outer) == "main.main" || analysis.is_goroutine(outer))
-            && is_outside(outer, call)
-            && is_outside(context.function, origin)
-            && !is_outside(context.function, Some(at))
-    }
-
     fn stored(&mut self, context: &Context, at: usize) {
         let body = self.analysis.body(context.function);
         match (body.target(at), body.steps[at].pointer) {

@@ -199,7 +199,12 @@ impl<'d> Analysis<'_, 'd> {
     /// Whether a serving loop sets a variable at `origin` that is older than the loop, and a step finds it in a place.
     pub(super) fn is_carried(&self, function: Id, origin: usize, (at, place): (usize, Place)) -> bool {
         let (body, serving) = (self.body(function), self.serving(function));
-        if !serving.contains(&origin) || !serving.contains(&at) {
+        let needs = |earlier: usize, later: usize| {
+            !reach([0], usize::MAX, |step| body.next[step].iter().copied().filter(|to| *to != earlier))
+                .contains(&later)
+        };
+        // A use that only the origin leads to belongs to the same request.
+        if !serving.contains(&origin) || !serving.contains(&at) || at != origin && needs(origin, at) {
             return false;
         }
 
@@ -209,12 +214,7 @@ impl<'d> Analysis<'_, 'd> {
                 reach(next(origin), usize::MAX, next).into_iter().collect()
             });
             // Another branch of the same round doesn't lie on every path to the origin.
-            let is_older = || {
-                first.is_none_or(|first| {
-                    !reach([0], usize::MAX, |step| body.next[step].iter().copied().filter(|to| *to != first))
-                        .contains(&origin)
-                })
-            };
+            let is_older = || first.is_none_or(|first| needs(first, origin));
             let round = &after & &before;
             round.contains(&origin)
                 && round.contains(&at)

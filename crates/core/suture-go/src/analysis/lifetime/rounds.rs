@@ -12,6 +12,19 @@ use crate::names;
 const OPERATIONS_MAX: usize = 3;
 
 impl Search<'_, '_> {
+    /// Whether a goroutine gets the value once, and uses it in its serving loop.
+    pub(super) fn is_held_in_loop(&self, context: &Context, origin: Option<usize>, at: usize) -> bool {
+        let analysis = self.analysis;
+        let (outer, call) =
+            context.calls.first().map_or((context.function, origin), |(id, at)| (*id, Some(*at)));
+        let is_outside = |id, at: Option<usize>| at.is_none_or(|at| !analysis.serving(id).contains(&at));
+        context.calls.len() <= 1
+            && (analysis.name(outer) == "main.main" || analysis.is_goroutine(outer))
+            && is_outside(outer, call)
+            && is_outside(context.function, origin)
+            && !is_outside(context.function, Some(at))
+    }
+
     /// Whether a step uses the value for a later request than the one for which the function got it.
     pub(super) fn is_set_in_loop(
         &self,
@@ -22,6 +35,10 @@ impl Search<'_, '_> {
         let Some(origin) = origin.filter(|_| self.counts_in_loop(context, used.0)) else { return false };
         let (analysis, function) = (self.analysis, context.function);
         let body = &analysis.body(function);
+        // Of the doubtful values, only an output parameter counts. The others include every register that a call clobbers.
+        if !context.is_certain && body.target(origin) != Some(self.start) {
+            return false;
+        }
         let derived = |(_, (at, _)): (usize, (usize, Place))| {
             let step = &body.steps[at];
             let is_logical = step.action == Action::Compare
@@ -63,7 +80,8 @@ impl Search<'_, '_> {
             && context.distance > 0
             && self.counts_in_loop(context, at)
             && (body.lent(at, pointer).chain([pointer]).any(is_older)
-                || body.origins(at, pointer).into_iter().any(is_in_frame))
+                || body.callee(at).starts_with("runtime.mapa")
+                    && body.origins(at, pointer).into_iter().any(is_in_frame))
     }
 
     fn counts_in_loop(&self, context: &Context, at: usize) -> bool {
