@@ -111,7 +111,7 @@ let mut open: Vec<_> = graph.next[origin].iter().map(|site| (*site, first, false
 while let Some(state @ (site, location, has_waited)) = open.pop() {
 let is_wait = waits.contains(&site) && sites.contains(&site);
 // `is_served` decides on the output itself, whose slot other calls may fill.
-if !seen.insert(state) || is_wait && location == first { continue; }
+if !seen.insert(state) || is_wait && (location == first || walk.reads_into(site, location)) { continue; }
 let (is_used, next) = walk.step(site, location);
 let is_lent = || matches!(location, Location::Slot(slot) if walk.lends(site, slot, output.map_or(0, |(_, offset)| offset), sites));
 if sites.contains(&site) && (has_waited && without[site] || walk.fills_container(site)) && (is_used || is_lent()) { return true; }
@@ -191,6 +191,18 @@ impl Walk<'_, '_> {
             Mnemonic::Mov | Mnemonic::Movaps | Mnemonic::Movups | Mnemonic::Movdqa | Mnemonic::Movdqu
         ) && (slot.is_some() || info.used_memory().is_empty());
         (is_read && !is_copy, next)
+    }
+
+    /// Whether a call that waits in a library gets the address of a location, and so puts its input there.
+    fn reads_into(&self, site: Site, location: Location) -> bool {
+        let (Location::Slot(slot), None) = (location, self.program.local_callee(self.function, site)) else {
+            return false;
+        };
+        let values = self.program.values(self.function);
+        values
+            .calls
+            .get(&site)
+            .is_some_and(|call| call.arguments.iter().any(|value| value[..] == [Source::Frame(slot)]))
     }
 
     /// Whether a call changes a container that is older than its loop.

@@ -5,11 +5,12 @@ use iced_x86::Mnemonic;
 use super::{Change, Context, Search};
 use crate::analysis::body::Origin;
 use crate::analysis::reach;
-use crate::arch::{Action, Place};
+use crate::arch::{Action, PASSED, Place};
 use crate::names;
 
 /// How many comparisons and logical operations may lie between a number and its variable.
 const OPERATIONS_MAX: usize = 3;
+const MAKE_TEXTS: [&str; 4] = ["strconv.", "strings.", "fmt.Sprint", "runtime.concatstring"];
 
 impl Search<'_, '_> {
     /// Whether a goroutine gets the value once, and uses it in its serving loop.
@@ -35,8 +36,12 @@ impl Search<'_, '_> {
         let Some(origin) = origin.filter(|_| self.counts_in_loop(context, used.0)) else { return false };
         let (analysis, function) = (self.analysis, context.function);
         let body = &analysis.body(function);
-        // Of the doubtful values, only an output parameter counts. The others include every register that a call clobbers.
-        if !context.is_certain && body.target(origin) != Some(self.start) {
+        // Doubtful values include every register that a call clobbers, so only output parameters and texts count.
+        let is_text = || {
+            MAKE_TEXTS.iter().any(|start| body.callee(origin).starts_with(start))
+                && body.origins(used.0, used.1).contains(&(Some(origin), PASSED[0]))
+        };
+        if !context.is_certain && body.target(origin) != Some(self.start) && !is_text() {
             return false;
         }
         let derived = |(_, (at, _)): (usize, (usize, Place))| {
