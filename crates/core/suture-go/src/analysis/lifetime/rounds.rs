@@ -10,7 +10,8 @@ use crate::names;
 
 /// How many comparisons and logical operations may lie between a number and its variable.
 const OPERATIONS_MAX: usize = 3;
-const MAKE_TEXTS: [&str; 4] = ["strconv.", "strings.", "fmt.Sprint", "runtime.concatstring"];
+const MAKE_TEXTS: [&str; 5] =
+    ["strconv.", "internal/strconv.", "strings.", "fmt.Sprint", "runtime.concatstring"];
 
 impl Search<'_, '_> {
     /// Whether a goroutine gets the value once, and uses it in its serving loop.
