@@ -4,14 +4,13 @@ use suture_change::{DataAction, Options};
 use suture_classfile::access::{ENUM, STATIC};
 use suture_classfile::descriptor::{parameter_slots, slots, split};
 use suture_classfile::opcode::{
-    ANEWARRAY, CHECKCAST, GETFIELD, GETSTATIC, INVOKESTATIC, NEW, NEWARRAY, PUTFIELD, PUTSTATIC, RETURN,
+    AASTORE, ANEWARRAY, CHECKCAST, GETFIELD, GETSTATIC, INVOKESTATIC, NEW, NEWARRAY, PUTFIELD, PUTSTATIC,
+    RETURN,
 };
 use suture_classfile::{Class, Code, Instruction, Member, Type, shown};
 
 use crate::names::{self, INITIALISER};
 use crate::versions::Versions;
-
-const AASTORE: u8 = 83;
 
 /// The statements that the fix adds. `None` if it changes what the old initialiser has done.
 pub(crate) fn added_statements(old: &Class, new: &Class, options: &Options) -> Option<Code> {

@@ -48,7 +48,7 @@ pub(crate) struct ComparisonArgs {
     ///
     /// Without this option such a change is refused. If a new variable may be the successor of one
     /// that is gone, `keep` says that it is, and `overwrite` that it is reinitialised. For a function,
-    /// `keep` says that its old results are harmless. Can be repeated.
+    /// `keep` says that its old results are harmless (not for jars). Can be repeated.
     #[arg(long, value_name = "NAME=keep|overwrite")]
     pub(crate) data: Vec<DataChoice>,
 

@@ -53,6 +53,7 @@ fn a_call_through_a_local_pointer_shows_whether_its_result_is_kept() {
 fn a_serving_loop_keeps_results_in_its_variables() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
         lists_the_stale(&Pair::build("c/rounds.c", compiler), 4);
+        lists_the_stale(&Pair::build("c/totals.c", compiler), 4);
     }
     for compiler in ["g++ -O0", "g++ -O2"] {
         lists_the_stale(&Pair::build("cpp/rounds.cpp", compiler), 5);

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use suture_change::paths::{Branch, Condition, Effect, Operations, Outline, Paths};
 use suture_classfile::opcode::{
-    ATHROW, GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC, RETURN,
+    AASTORE, ATHROW, GETFIELD, GETSTATIC, IASTORE, IFNULL, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC,
+    RETURN,
 };
 use suture_classfile::{Handler, Instruction, Value};
 
@@ -13,10 +14,6 @@ use super::flow::{Flow, digest, shallow, successors};
 use super::origins::Origin;
 use super::program::{Id, Program, Side};
 use super::writes::{Write, all_writes, is_in_new_object, is_kept, writes};
-
-pub(super) const IASTORE: u8 = 0x4f;
-pub(super) const AASTORE: u8 = 0x53;
-const IFNULL: u8 = 0xc6;
 
 pub(super) fn moved<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
     let [Some(old), Some(new)] = [Side::Old, Side::New].map(|side| program.flow(side, method)) else {

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use suture_classfile::descriptor::split;
-use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC, RETURN};
+use suture_classfile::opcode::{
+    ACONST_NULL, GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC, RETURN,
+};
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
 
@@ -24,7 +26,6 @@ const CALLEES_MAX: usize = 3;
 const DEPTH_MAX: usize = 8;
 /// In instructions.
 const SETTER_LEN_MAX: usize = 8;
-const ACONST_NULL: u8 = 0x01;
 
 /// A method and its arguments, which the changed method itself lacks.
 type Call<'p> = (Id<'p>, Option<Vec<Origin>>);

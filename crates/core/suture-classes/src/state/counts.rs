@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use suture_classfile::access::STATIC;
-use suture_classfile::opcode::{DUP, GETFIELD, GETSTATIC, INVOKEVIRTUAL, PUTFIELD, PUTSTATIC};
+use suture_classfile::opcode::{
+    DUP, DUP2_X2, GETFIELD, GETSTATIC, IADD, ICONST_1, ICONST_M1, INEG, INVOKEVIRTUAL, ISUB, LADD, LNEG,
+    LSUB, PUTFIELD, PUTSTATIC,
+};
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
 
@@ -11,15 +14,6 @@ use super::program::{Id, Program, Side, id};
 use crate::findings::Findings;
 use crate::names;
 
-const ICONST_M1: u8 = 2;
-const ICONST_1: u8 = 4;
-const DUP2_X2: u8 = 94;
-const IADD: u8 = 96;
-const LADD: u8 = 97;
-const ISUB: u8 = 100;
-const LSUB: u8 = 101;
-const INEG: u8 = 116;
-const LNEG: u8 = 117;
 /// How many calls lead to a helper such as `retain`.
 const HELPER_DEPTH: u8 = 2;
 

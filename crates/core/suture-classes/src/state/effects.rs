@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::rc::Rc;
 
 use suture_classfile::opcode::{
-    GETFIELD, GETSTATIC, IFNONNULL, INVOKESTATIC, INVOKEVIRTUAL, IRETURN, NEW, PUTFIELD, PUTSTATIC, RETURN,
+    AALOAD, GETFIELD, GETSTATIC, IFNONNULL, INVOKESTATIC, INVOKEVIRTUAL, IRETURN, NEW, PUTFIELD, PUTSTATIC,
+    RETURN,
 };
 use suture_classfile::{Instruction, Member, Value};
 
@@ -16,7 +17,6 @@ use crate::names::{self, CONSTRUCTOR};
 
 /// How many calls deep the effects of an added or removed call are read. Names decide below that.
 const CALLEE_DEPTH: u8 = 3;
-const AALOAD: u8 = 50;
 
 /// How an instruction differs between the jars.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

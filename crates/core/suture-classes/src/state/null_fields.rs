@@ -3,17 +3,13 @@
 use std::collections::BTreeSet;
 
 use suture_classfile::Instruction;
-use suture_classfile::opcode::{GETFIELD, GETSTATIC, IFNONNULL, INVOKESTATIC, PUTFIELD, PUTSTATIC};
+use suture_classfile::opcode::{
+    ACONST_NULL, ARRAYLENGTH, GETFIELD, GETSTATIC, IALOAD, IFNONNULL, IFNULL, INVOKESTATIC, MONITORENTER,
+    PUTFIELD, PUTSTATIC, SALOAD,
+};
 
 use super::effects::{Change, Trace};
 use super::program::{Id, Program, Side};
-
-const ACONST_NULL: u8 = 1;
-const IALOAD: u8 = 46;
-const SALOAD: u8 = 53;
-const ARRAYLENGTH: u8 = 190;
-const MONITORENTER: u8 = 194;
-const IFNULL: u8 = 198;
 
 /// Whether only the new version of a method stores something other than null in a field.
 pub(super) fn is_first_set_by(program: &Program<'_>, field: Id<'_>, method: Id<'_>) -> bool {

@@ -1,18 +1,18 @@
 //! Finds results that a serving loop keeps in its own variables, such as the rights of its connection.
 
-use suture_classfile::opcode::{GOTO, INVOKEVIRTUAL};
+use std::ops::RangeInclusive;
+
+use suture_classfile::opcode::{AASTORE, DSUB, GOTO, IADD, IASTORE, INVOKEVIRTUAL};
 use suture_classfile::{Instruction, Member};
 
-use super::conditions::{AASTORE, IASTORE};
 use super::effects::Trace;
 use super::idioms;
 use super::program::{Program, Side};
-use super::writes::{DSUB, IADD};
 
 /// How many calls below a loop its wait may be.
 const WAIT_DEPTH: u32 = 3;
 /// How many operations may lie between a result and its variable.
-const OPERATIONS_MAX: u32 = 2;
+const OPERATIONS_MAX: u32 = 3;
 
 /// Whether a loop that waits for input uses a changed result, from a variable that is older than the loop.
 pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>) -> bool {
@@ -26,7 +26,7 @@ pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>) -> bool
                 adds(&flow.instructions[place]) && all.first().is_some_and(|to| to.iter().any(is_older));
             all.iter().any(|nodes| {
                 (is_added || nodes.iter().any(is_older))
-                    && nodes.iter().any(|node| is_result(trace, *node, OPERATIONS_MAX))
+                    && nodes.iter().any(|node| is_result(trace, &(start..=end), *node, OPERATIONS_MAX))
             })
         };
         start <= end
@@ -35,11 +35,12 @@ pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>) -> bool
     })
 }
 
-/// Whether a node is the result of a changed callee, or is computed from one. A sum is a counter or a position.
-fn is_result(trace: &Trace<'_, '_>, node: usize, operations: u32) -> bool {
+/// Whether a node is the result of a changed callee, or is computed from one.
+fn is_result(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>, node: usize, operations: u32) -> bool {
     let flow = trace.flow;
     let from = match flow.instructions.get(..=node) {
-        None | Some([.., Instruction::Plain(IADD..=DSUB)]) => return false,
+        None => return false,
+        Some([.., Instruction::Plain(IADD..=DSUB)]) if !is_quota(trace, round, node) => return false,
         // A comparison yields one of two constants.
         Some([.., Instruction::Jump(_, other), _, Instruction::Jump(GOTO, end), _])
             if (*other, *end) == (node, node + 1) =>
@@ -50,7 +51,30 @@ fn is_result(trace: &Trace<'_, '_>, node: usize, operations: u32) -> bool {
     };
     let mut sources = (0..flow.operands[from].len()).flat_map(|slot| flow.operand(from, slot));
     trace.results.contains(&node)
-        || operations > 0 && sources.any(|source| is_result(trace, source, operations - 1))
+        || operations > 0 && sources.any(|source| is_result(trace, round, source, operations - 1))
+}
+
+/// A sum that the loop only adds to is a statistic, and one that a read gets is a position in its buffer.
+fn is_quota(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>, sum: usize) -> bool {
+    let (flow, mut sums, mut is_used) = (trace.flow, vec![sum], false);
+    // The second pass finds the uses in the next round.
+    for place in round.clone().chain(round.clone()) {
+        if (0..flow.operands[place].len())
+            .flat_map(|slot| flow.operand(place, slot))
+            .any(|node| sums.contains(&node))
+        {
+            match &flow.instructions[place] {
+                Instruction::Plain(IADD..=DSUB) => sums.push(place),
+                Instruction::Member(_, method)
+                    if method.name.starts_with("read") && method.descriptor.contains('[') =>
+                {
+                    return false;
+                }
+                _ => is_used = true,
+            }
+        }
+    }
+    is_used
 }
 
 fn adds(instruction: &Instruction) -> bool {

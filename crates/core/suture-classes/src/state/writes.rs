@@ -2,16 +2,13 @@
 
 use suture_classfile::Instruction;
 use suture_classfile::opcode::{
-    GETFIELD, GETSTATIC, INVOKEINTERFACE, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC,
+    DSUB, GETFIELD, GETSTATIC, IADD, INVOKEINTERFACE, INVOKEVIRTUAL, NEW, PUTFIELD, PUTSTATIC,
 };
 
 use super::flow::Flow;
 use super::idioms;
 use super::origins::Origin;
 use super::program::{Id, Program, Side};
-
-pub(super) const IADD: u8 = 0x60;
-pub(super) const DSUB: u8 = 0x67;
 
 /// An instruction that sets a field, or changes the array or collection in it.
 pub(super) struct Write<'p> {

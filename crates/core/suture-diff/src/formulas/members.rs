@@ -1,5 +1,6 @@
 //! Compares the values that the two versions of a function store, member by member.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use iced_x86::OpKind;
@@ -66,7 +67,7 @@ impl<K: Ord, T> Members<K, T> {
         let mut found = Vec::new();
         let all: [Vec<_>; 2] = [0, 1].map(|side| self.0.values().flat_map(|all| &all[side]).collect());
         for (member, [was, is]) in &self.0 {
-            let (before, after) = (values(was), values(is));
+            let (before, after, later) = (values(was), values(is), OnceCell::new());
             let lost = was.iter().filter(|store| match store.role {
                 Role::Position => false,
                 Role::Total if after.is_empty() => true,
@@ -82,7 +83,7 @@ impl<K: Ord, T> Members<K, T> {
                 _ => {
                     is_replaced(&store.value, &before, &after)
                         || is_moved(versions, store, [was, is])
-                        || store.role != Role::Total && overwrites_other(versions, store, [was, is])
+                        || store.role != Role::Total && overwrites_other(versions, store, [was, is], &later)
                         || reads_other(versions, store, [was, is], &all)
                         || is_redirected(versions, store, &all)
                 }

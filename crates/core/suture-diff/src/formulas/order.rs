@@ -1,5 +1,6 @@
 //! Finds stores whose formulas are unchanged, but which leave another value because their order has changed.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use iced_x86::{Mnemonic, OpKind};
@@ -9,21 +10,25 @@ use super::{Code, Formula, Formulas, OPAQUE, Store};
 /// How many operations may lie between a load and the store of its value.
 const OPERATIONS_MAX: usize = 3;
 
-/// Whether a store replaces another value of its member in only one version. `all` are the stores to that member.
+/// Whether a store replaces another value of its member in only one version. `all` are the stores to that member,
+/// and `later` caches those that can follow another.
 pub(super) fn overwrites_other<T>(
     versions: &mut [Formulas<impl Code>; 2],
     store: &Store<T>,
     all: [&[Store<T>]; 2],
+    later: &OnceCell<[Vec<usize>; 2]>,
 ) -> bool {
     let [was, is] = sites(all, &store.value);
     let mut others = all[0].iter().filter(|other| other.value != store.value);
     // The many stores of a large `switch` exclude each other, and need not be compared in pairs.
-    let is_later = |(side, own): (usize, &Vec<usize>)| {
-        let sites: Vec<_> = all[side].iter().map(|store| store.at).collect();
-        versions[side].paths().successive(&sites).iter().any(|at| own.contains(at))
-    };
+    let later = later.get_or_init(|| {
+        [0, 1].map(|side| {
+            let sites: Vec<_> = all[side].iter().map(|store| store.at).collect();
+            versions[side].paths().successive(&sites)
+        })
+    });
     was[0] == store.at
-        && [&was, &is].into_iter().enumerate().any(is_later)
+        && [&was, &is].into_iter().zip(later).any(|(own, later)| later.iter().any(|at| own.contains(at)))
         && others.any(|other| {
             let [old, new] = sites(all, &other.value);
             versions[0].paths().is_reordered([&old, &was], &versions[1].paths(), [&new, &is])

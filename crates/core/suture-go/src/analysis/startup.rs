@@ -203,8 +203,14 @@ impl<'d> Analysis<'_, 'd> {
             !reach([0], usize::MAX, |step| body.next[step].iter().copied().filter(|to| *to != earlier))
                 .contains(&later)
         };
-        // A use that only the origin leads to belongs to the same request.
-        if !serving.contains(&origin) || !serving.contains(&at) || at != origin && needs(origin, at) {
+        // A use that only the origin leads to belongs to the same request, unless it compares with an earlier result.
+        let is_immediate = || {
+            at != origin
+                && needs(origin, at)
+                && (body.steps[at].action != Action::Compare
+                    || body.origins(at, place).iter().all(|(own, _)| *own != Some(origin)))
+        };
+        if !serving.contains(&origin) || !serving.contains(&at) || is_immediate() {
             return false;
         }
 

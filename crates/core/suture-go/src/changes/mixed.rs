@@ -235,15 +235,20 @@ fn passes_otherwise(
         return Some(ON_STACK.to_owned());
     }
     let (body, ours, theirs) = (analysis.body(function), &edit.outputs[side], &edit.outputs[1 - side]);
+    let is_allocator =
+        |input: &Input<'_>| matches!(input, Input::Symbol(name) if super::escapes::is_allocator(name));
     let why = |output: &Output<'_>| {
         let Sink::Argument(name, _) = output.sink else { return None };
         let callee = body.target(output.at).filter(|id| leading.contains(id))?;
         let is_replaced = edits.all.iter().any(|other| other.is_replaced && other.ids[side] == callee);
         theirs.iter().filter(|other| other.sink == output.sink && !other.is_among(ours)).find_map(|other| {
             let lacking = || other.inputs.difference(&output.inputs);
-            let is_allocator = |input: &Input<'_>| matches!(input, Input::Symbol(name) if super::escapes::is_allocator(name));
+
             let is_only_copied_here = output.inputs.contains(&COPY) && !other.inputs.contains(&COPY);
-if output.inputs.contains(&Input::Frame) && !is_only_copied_here && (!other.inputs.contains(&Input::Frame) || lacking().any(is_allocator)) {
+            if output.inputs.contains(&Input::Frame)
+                && !is_only_copied_here
+                && (!other.inputs.contains(&Input::Frame) || lacking().any(is_allocator))
+            {
                 return Some(ON_STACK.to_owned());
             }
             let differs = lacking().any(|input| *input == COPY || is_replaced && *input != Input::Frame);

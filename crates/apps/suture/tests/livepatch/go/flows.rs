@@ -587,6 +587,41 @@ fn a_serving_loop_keeps_results_in_its_variables() {
     assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
 }
 
+const TOTALS: &str = r#"package main
+import ("bufio"; "os"; "strconv")
+func staleBalance(n int) int { return n & «15|7» }
+func stalePrevious(n int) int { return n & «15|7» }
+func staleQuota(n int) int { return n & «15|7» }
+func staleText(n int) int { return n & «15|7» }
+func freshPosition(n int) int { return n & «15|7» }
+func freshStatistic(n int) int { return n & «15|7» }
+func serve(lines *bufio.Scanner) {
+	balance, left, text, served, last := 0, 99, "", 0, 0
+	for lines.Scan() {
+		n := len(lines.Text())
+		if n < 9 { balance += staleBalance(n); text = strconv.Itoa(staleText(n)) } else { println(balance, text) }
+		if left -= staleQuota(n); left < 0 { break }
+		if own := stalePrevious(n); own == last { break } else { last = own }
+		served += freshStatistic(n)
+	}
+	println(served)
+}
+func parse(input []byte) {
+	for end := 0; ; end -= freshPosition(end) {
+		n, err := os.Stdin.Read(input[end:])
+		if end += n; err != nil { return }
+	}
+}
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()) } }
+"#;
+
+#[test]
+fn a_serving_loop_keeps_totals_and_texts_that_it_makes_of_results() {
+    let (_, built) = changed(INSTALLED, TOTALS, "");
+    let expected = ["Balance", "Previous", "Quota", "Text"].map(|kind| format!("main.stale{kind}"));
+    assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
+}
+
 const NAMESAKES: &str = r#"package main
 import ("bufio"; "os")
 type sink interface{ Put(int) }

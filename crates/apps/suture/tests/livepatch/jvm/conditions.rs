@@ -99,7 +99,7 @@ const ROUNDS: &str = r#"
 import java.util.concurrent.*;
 class Rules { int granted;
     static int first() { return «15|7»; } static int number(int n) { return n & «15|7»; } static int fresh(int n) { return n & «15|7»; }
-    static int entry(int n) { return n & «15|7»; } static int flag(int n) { return n & «15|7»; }
+    static int entry(int n) { return n & «15|7»; } static int flag(int n) { return n & «15|7»; } static int quota(int n) { return n & «15|7»; }
     static Rules object(int n) { Rules own = new Rules(); own.granted = n & «15|7»; return own; } }
 class Connection { final SynchronousQueue<Integer> asked = new SynchronousQueue<>(); final Semaphore served = new Semaphore(0);
     Object early() throws Exception { for (int rights = Rules.first();;) tell(asked.take() & rights); }
@@ -107,6 +107,9 @@ class Connection { final SynchronousQueue<Integer> asked = new SynchronousQueue<
     Object made() throws Exception { for (Rules own = new Rules();; tell(own.granted)) if (asked.take() == 1) own = Rules.object(15); }
     Object listed() throws Exception { for (List<Integer> all = new ArrayList<>();; tell(all.get(0))) all.add(Rules.entry(asked.take())); }
     Object tested() throws Exception { for (boolean isAdmin = false;; tell(isAdmin ? 2 : 1)) if (asked.take() == 1) isAdmin = Rules.flag(15) > 7; }
+    Object summed() throws Exception { for (int left = 99;; tell(1)) if ((left -= Rules.quota(asked.take())) < 0) return null; }
+    Object counted() throws Exception { for (int all = 0;; tell(1)) all += Rules.fresh(asked.take()); }
+    Object parsed() throws Exception { for (int end = 0;; tell(1)) { end += Rules.fresh(asked.take()); new java.io.StringReader("").read(new char[9], end, 9 - end); } }
     Object fresh() throws Exception { while (true) { int rights = 0; if (asked.take() == 1) rights = Rules.fresh(15); tell(rights); } }
     void tell(int rights) { served.release(rights); }
     String ask(Callable<Object> loop) { new Thread(new FutureTask<>(loop)).start(); try { asked.put(1); served.acquire(); return "served"; } catch (Exception e) { return "" + e; } } }
@@ -115,6 +118,9 @@ class Late extends Connection { public String toString() { return ask(this::late
 class Listed extends Connection { public String toString() { return ask(this::listed); } }
 class Tested extends Connection { public String toString() { return ask(this::tested); } }
 class Made extends Connection { public String toString() { return ask(this::made); } }
+class Summed extends Connection { public String toString() { return ask(this::summed); } }
+class Counted extends Connection { public String toString() { return ask(this::counted); } }
+class Parsed extends Connection { public String toString() { return ask(this::parsed); } }
 class Fresh extends Connection { public String toString() { return ask(this::fresh); } }
 "#;
 
@@ -123,12 +129,18 @@ fn a_result_in_a_variable_of_a_serving_loop_counts_while_that_runs() {
     let pair = jars(&format!("{MAIN}{ROUNDS}"), 8);
     pair.diff();
     let mut target = start(INSTALLED, &pair.old, &[]);
-    assert_eq!(target.ask("Fresh"), "served");
+    assert_eq!(["Counted", "Fresh", "Parsed"].map(|class| target.ask(class)), ["served"; 3]);
     done(&pair, &["apply"], &target);
     done(&pair, &["toggle", "disable"], &target);
-    assert_eq!(["Early", "Late", "Listed", "Made", "Tested"].map(|class| target.ask(class)), ["served"; 5]);
+    assert_eq!(
+        ["Early", "Late", "Listed", "Made", "Summed", "Tested"].map(|class| target.ask(class)),
+        ["served"; 6]
+    );
     assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
-    assert_eq!(already_run(&pair, &target), "Rules.entry Rules.first Rules.flag Rules.number Rules.object");
+    assert_eq!(
+        already_run(&pair, &target),
+        "Rules.entry Rules.first Rules.flag Rules.number Rules.object Rules.quota"
+    );
 }
 
 const HAZARDS: &str = r#"

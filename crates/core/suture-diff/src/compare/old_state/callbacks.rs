@@ -62,14 +62,7 @@ fn local_calls(program: &Program<'_, '_>, function: EntityId) -> Option<Vec<(Ent
         let (own, others): (Vec<_>, Vec<_>) =
             values.calls.iter().partition(|(_, call)| call.pointer.contains(&address));
         let is_used = |site, number| {
-            let calls_it = |callee| {
-                program
-                    .values(callee)
-                    .calls
-                    .values()
-                    .any(|call| call.pointer.contains(&Source::Argument(number)))
-            };
-            program.local_callee(user, site).is_some_and(calls_it)
+            program.calls_argument(user, site, number)
                 || Escape::new(program).of_argument(user, site, number, 0)
         };
         let is_passed = others.iter().any(|(site, call)| {

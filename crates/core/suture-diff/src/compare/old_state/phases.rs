@@ -124,15 +124,8 @@ impl<'a, 'd> Phases<'a, 'd> {
     fn callbacks(&self, user: EntityId, function: EntityId) -> Vec<Site> {
         let (program, values) = (self.program, self.program.values(user));
         let runs = |site: Site, number: usize| {
-            let calls_it = |callee| {
-                program
-                    .values(callee)
-                    .calls
-                    .values()
-                    .any(|call| call.pointer.contains(&Source::Argument(number)))
-            };
             program.callee(user, site) == "pthread_create"
-                || program.local_callee(user, site).is_some_and(calls_it)
+                || program.calls_argument(user, site, number)
                     && !program.waits(user, site, Wait::EventOrInput)
         };
         let sites = values.calls.iter().filter_map(|(site, call)| {

@@ -171,6 +171,13 @@ impl<'a, 'd> Program<'a, 'd> {
         found
     }
 
+    /// Whether the callee at `site` calls the argument with this number.
+    pub(super) fn calls_argument(&self, function: EntityId, site: Site, number: usize) -> bool {
+        self.local_callee(function, site).is_some_and(|callee| {
+            self.values(callee).calls.values().any(|call| call.pointer.contains(&Source::Argument(number)))
+        })
+    }
+
     pub(super) fn is_function(&self, id: EntityId) -> bool {
         self.side.entities.get(id as usize).is_some_and(|entity| entity.kind == EntityKind::Function)
     }

@@ -32,6 +32,16 @@ enum Location {
     Flags,
 }
 
+/// What has happened to a value since its call.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+struct History {
+    has_waited: bool,
+    /// It was added to another value.
+    is_total: bool,
+    /// It has outlived the next call.
+    has_returned: bool,
+}
+
 /// Whether `site` is in a loop that waits for input, and the object behind the pointer is older than that loop.
 pub(super) fn is_served(
     program: &Program<'_, '_>,
@@ -102,25 +112,8 @@ pub(super) fn is_carried(
         loops.iter().any(|sites| sites.contains(site)) && program.waits(function, *site, Wait::EventOrInput)
     };
     let waits: BTreeSet<_> = graph.calls.keys().copied().filter(is_wait).collect();
-    loops.iter().filter(|sites| !sites.is_disjoint(&waits)).any(|sites| {
-// A use that only the origin leads to belongs to the same request.
-let without = graph.reach(graph.entry, &|from, _| from != origin || !sites.contains(&origin));
-let first = output.map_or(Location::Register(Register::RAX, 0), |(start, offset)| Location::Slot(start.wrapping_add(offset)));
-let (mut walk, mut seen) = (Walk { program, function, info: InstructionInfoFactory::new() }, FxHashSet::default());
-let mut open: Vec<_> = graph.next[origin].iter().map(|site| (*site, first, false)).collect();
-while let Some(state @ (site, location, has_waited)) = open.pop() {
-let is_wait = waits.contains(&site) && sites.contains(&site);
-// `is_served` decides on the output itself, whose slot other calls may fill.
-if !seen.insert(state) || is_wait && (location == first || walk.reads_into(site, location)) { continue; }
-let (is_used, next) = walk.step(site, location);
-let is_lent = || matches!(location, Location::Slot(slot) if walk.lends(site, slot, output.map_or(0, |(_, offset)| offset), sites));
-if sites.contains(&site) && (has_waited && without[site] || walk.fills_container(site)) && (is_used || is_lent()) { return true; }
-for location in next {
-open.extend(graph.next[site].iter().map(|site| (*site, location, has_waited || is_wait)));
-}
-}
-false
-})
+    let mut walk = Walk { program, function, info: InstructionInfoFactory::new() };
+    loops.iter().any(|sites| !sites.is_disjoint(&waits) && walk.is_carried(origin, output, sites, &waits))
 }
 
 struct Walk<'a, 'd> {
@@ -130,6 +123,70 @@ struct Walk<'a, 'd> {
 }
 
 impl Walk<'_, '_> {
+    fn is_carried(
+        &mut self,
+        origin: Site,
+        output: Option<(i64, i64)>,
+        round: &BTreeSet<Site>,
+        waits: &BTreeSet<Site>,
+    ) -> bool {
+        let graph = self.program.graph(self.function);
+        // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
+        let without = graph.reach(graph.entry, &|from, _| from != origin || !round.contains(&origin));
+        let (first, offset) = output.map_or((Location::Register(Register::RAX, 0), 0), |(start, offset)| {
+            (Location::Slot(start.wrapping_add(offset)), offset)
+        });
+        let mut open: Vec<_> =
+            graph.next[origin].iter().map(|site| (*site, first, History::default())).collect();
+        let (mut seen, mut uses_total, mut is_position) = (FxHashSet::default(), false, false);
+        while let Some(state @ (site, location, mut history)) = open.pop() {
+            let is_wait = waits.contains(&site) && round.contains(&site);
+            // `is_served` decides on the output itself, whose slot other calls may fill.
+            if !seen.insert(state) || is_wait && (location == first || self.reads_into(site, location)) {
+                continue;
+            }
+            let (is_used, next) = self.step(site, location);
+            let adds = is_used && accumulates(&graph.code[site]);
+            let is_later = history.has_waited && (without[site] || history.has_returned && is_used);
+            let is_lent =
+                || matches!(location, Location::Slot(slot) if self.lends(site, slot, offset, round));
+            if round.contains(&site) && (is_later || self.fills_container(site)) && (is_used || is_lent()) {
+                if !history.is_total {
+                    return true;
+                }
+                uses_total |= !adds && self.may_take(site, location);
+            }
+            is_position |= is_wait && self.is_buffer(site, location);
+            history.has_waited |= is_wait;
+            // A callee may overwrite its output unseen.
+            history.has_returned |= site == origin
+                && (history.is_total || output.is_none() || matches!(location, Location::Register(..)));
+            history.is_total |= adds;
+            for location in next {
+                open.extend(graph.next[site].iter().map(|site| (*site, location, history)));
+            }
+        }
+        uses_total && !is_position
+    }
+
+    /// Whether a call such as `read` gets a value as its buffer or as the length of that.
+    fn is_buffer(&self, site: Site, location: Location) -> bool {
+        let mut words =
+            self.program.callee(self.function, site).split(|letter: char| !letter.is_alphabetic());
+        matches!(location, Location::Register(Register::RSI | Register::RDX, _))
+            && self.may_take(site, location)
+            && words.any(|word| ["read", "fread", "recv", "recvfrom"].contains(&word))
+    }
+
+    /// False if a value is merely left in a register for which the callee has no parameter.
+    fn may_take(&self, site: Site, location: Location) -> bool {
+        let Location::Register(register, _) = location else { return true };
+        let callee = self.program.local_callee(self.function, site);
+        callee
+            .and_then(|id| self.program.argument_registers(id))
+            .is_none_or(|count| ARGUMENTS.iter().take(count).any(|own| *own == register))
+    }
+
     /// Whether an instruction does more with a value than to copy it, and where the value is afterwards.
     fn step(&mut self, site: Site, location: Location) -> (bool, Vec<Location>) {
         let graph = self.program.graph(self.function);
@@ -176,7 +233,7 @@ impl Walk<'_, '_> {
         let is_read = accesses.iter().any(|access| reads(*access));
         let is_lost = accesses.iter().any(|access| matches!(access, OpAccess::Write | OpAccess::ReadWrite));
         let mut next = Vec::from_iter((!is_lost).then_some(location));
-        if is_read && !is_sum(instruction) {
+        if is_read {
             next.extend((instruction.rflags_modified() != 0).then_some(Location::Flags));
             next.extend(match instruction.op0_kind() {
                 _ if !writes(info.op0_access()) => None,
@@ -272,11 +329,13 @@ impl Walk<'_, '_> {
     }
 }
 
-/// A sum of two values is a counter or a position.
-fn is_sum(instruction: &Instruction) -> bool {
+/// Whether an instruction combines two values, as that of a quota or of a set of rights does.
+fn accumulates(instruction: &Instruction) -> bool {
     match instruction.mnemonic() {
-        Mnemonic::Add | Mnemonic::Sub | Mnemonic::Xor => instruction.try_immediate(1).is_err(),
+        Mnemonic::Add | Mnemonic::Sub | Mnemonic::Xor | Mnemonic::Or | Mnemonic::And => {
+            instruction.try_immediate(1).is_err()
+        }
         Mnemonic::Lea => instruction.memory_index() != Register::None,
-        name => matches!(name, Mnemonic::Adc | Mnemonic::Sbb),
+        name => matches!(name, Mnemonic::Adc | Mnemonic::Sbb | Mnemonic::Addsd | Mnemonic::Subsd),
     }
 }

@@ -1,17 +1,23 @@
 //! Finds values that a serving loop keeps in its own variables, such as the rights of its connection.
 
+use std::collections::BTreeSet;
+
 use iced_x86::Mnemonic;
 
 use super::{Change, Context, Search};
-use crate::analysis::body::Origin;
+use crate::analysis::body::{Body, Origin};
 use crate::analysis::reach;
-use crate::arch::{Action, PASSED, Place};
+use crate::arch::{Action, Operation, PASSED, Place};
 use crate::names;
 
-/// How many comparisons and logical operations may lie between a number and its variable.
+/// How many comparisons, sums and logical operations may lie between a number and its variable.
 const OPERATIONS_MAX: usize = 3;
 const MAKE_TEXTS: [&str; 5] =
     ["strconv.", "internal/strconv.", "strings.", "fmt.Sprint", "runtime.concatstring"];
+const FILL_BUFFERS: [&str; 3] = [".Read", ".ReadFull", ".ReadAtLeast"];
+
+/// The step that makes a value, and one that finds it in a place.
+type Use = (usize, (usize, Place));
 
 impl Search<'_, '_> {
     /// Whether a goroutine gets the value once, and uses it in its serving loop.
@@ -45,20 +51,29 @@ impl Search<'_, '_> {
         if !context.is_certain && body.target(origin) != Some(self.start) && !is_text() {
             return false;
         }
-        let derived = |(_, (at, _)): (usize, (usize, Place))| {
-            let step = &body.steps[at];
-            let is_logical = step.action == Action::Compare
-                || step.reads.contains(&Place::Flags)
-                || matches!(step.instruction.mnemonic(), Mnemonic::And | Mnemonic::Or);
-            let places = step.writes.iter().filter(move |_| is_logical && context.is_plain);
-            places.flat_map(move |place| body.possible_uses(Some(at), *place)).map(move |used| (at, used))
+        let is_carried = |&(origin, (at, place)): &Use| {
+            body.lent(at, place)
+                .chain([place])
+                .any(|place| analysis.is_carried(function, origin, (at, place)))
         };
-        context.is_plain && !analysis.serving(function).contains(&origin)
-            || reach([(origin, used)], OPERATIONS_MAX, derived).into_iter().any(|(origin, (at, place))| {
-                body.lent(at, place)
-                    .chain([place])
-                    .any(|place| analysis.is_carried(function, origin, (at, place)))
-            })
+        if !context.is_plain {
+            return is_carried(&(origin, used));
+        }
+        let serving = analysis.serving(function);
+        if !serving.contains(&origin) || derived(body, (origin, used), is_logical).iter().any(is_carried) {
+            return true;
+        }
+        // A total that the loop only adds to is a statistic, and one that a read gets is a position in its buffer.
+        let totals = derived(body, (origin, used), |step| is_logical(step) || adds(step));
+        let users = || totals.iter().filter(|(from, _)| *from != origin).map(|(_, (at, _))| *at);
+        let is_read = |at| {
+            let methods = body.is_indirect(at).then(|| analysis.callees((function, at)));
+            let names = methods.into_iter().flatten().map(|id| analysis.name(id));
+            names.chain([body.callee(at)]).any(|name| FILL_BUFFERS.iter().any(|end| name.ends_with(end)))
+        };
+        totals.iter().any(is_carried)
+            && users().any(|at| serving.contains(&at) && !adds(&body.steps[at]))
+            && !users().any(is_read)
     }
 
     /// Whether a step stores the value in an object that the function has made before its loop.
@@ -97,4 +112,32 @@ impl Search<'_, '_> {
             && !names::is_standard(self.analysis.name(context.function))
             && self.analysis.serving(context.function).contains(&at)
     }
+}
+
+/// A use, and those of the values that some operations make of it.
+fn derived(body: &Body<'_>, first: Use, keeps: fn(&Operation) -> bool) -> BTreeSet<Use> {
+    reach([first], OPERATIONS_MAX, |(_, (at, _)): Use| {
+        let places = body.steps[at].writes.iter().filter(move |_| keeps(&body.steps[at]));
+        places.flat_map(move |place| body.possible_uses(Some(at), *place)).map(move |used| (at, used))
+    })
+}
+
+fn is_logical(step: &Operation) -> bool {
+    step.action == Action::Compare
+        || step.reads.contains(&Place::Flags)
+        || matches!(step.instruction.mnemonic(), Mnemonic::And | Mnemonic::Or)
+}
+
+fn adds(step: &Operation) -> bool {
+    matches!(
+        step.instruction.mnemonic(),
+        Mnemonic::Add
+            | Mnemonic::Sub
+            | Mnemonic::Lea
+            | Mnemonic::Xor
+            | Mnemonic::Neg
+            | Mnemonic::Imul
+            | Mnemonic::Addsd
+            | Mnemonic::Subsd
+    )
 }
