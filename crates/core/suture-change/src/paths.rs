@@ -47,7 +47,7 @@ pub struct Operations {
 /// What a store leaves behind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
-    /// Any condition on it is a check of input.
+    /// An added condition on it is a check of input.
     Input,
     /// A reset or a flag.
     Constant,
@@ -161,11 +161,23 @@ impl Paths {
                 .into_iter()
                 .any(|edge| !self.is_check(edge, was) && !is_demanded(edge))
         };
+        let is_narrowed =
+            |edge: &Edge| is_unknown(edge) && new.conditions[edge].is_exact && new.only_selects(*edge, is);
+        // Input is kept by another rule, as with a maximum that becomes a minimum.
+        let is_reversed = |edge: &Edge| {
+            let old = self.conditions[edge];
+            old.is_exact
+                && new.count(&old) == 0
+                && added.iter().any(|one| one.is_exact && one.subject == old.subject)
+                && self.only_selects(*edge, was)
+        };
         self.recognisable(&before).any(|guards| new.avoids(self, guards, is))
             || (has_fewer || effect != Effect::Input)
                 && new.recognisable(&after).any(|guards| self.avoids(new, guards, was))
+            || before.iter().flatten().any(is_reversed)
             || effect != Effect::Input
                 && (before.iter().flatten().any(is_replaced)
+                    || was.len() == is.len() && after.iter().flatten().any(is_narrowed)
                     || before.iter().zip(&after).any(is_retested)
                     || self.has_other_rounds(was, new, is))
     }
@@ -277,6 +289,11 @@ impl Paths {
     fn is_new_check(&self, other: &Self, edge: Edge, sites: &[usize]) -> bool {
         other.count(&self.conditions[&edge]) < self.count(&self.conditions[&edge])
             && self.is_check(edge, sites)
+    }
+
+    /// Whether a branch decides on nothing but the instructions at `sites`, and so rejects no request.
+    fn only_selects(&self, (branch, _): Edge, sites: &[usize]) -> bool {
+        (0..self.next[branch].len()).all(|side| !self.is_check((branch, side), sites))
     }
 
     /// Whether an edge changes the result, or skips work other than that at `sites`.

@@ -70,6 +70,7 @@ fn is_quota(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>, sum: usize) ->
                 {
                     return false;
                 }
+                Instruction::Local(..) => {}
                 _ => is_used = true,
             }
         }

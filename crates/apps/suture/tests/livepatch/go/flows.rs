@@ -501,6 +501,8 @@ func staleSecondCount(u *user, n int) { u.id++; println(); if n == 3 { «|u.id++
 func staleSecondReset(u *user, n int) { u.granted = 0; println(); if n > «9|5» { u.granted = 0 }; print(n) }
 func staleFirstCount(u *user, n int) { if n > «9|5» { u.id++ }; println(); u.id++ }
 func staleLastReset(u *user, n int) { u.granted = 0; println(); u.granted = n; print(n)«|; u.granted = 0» }
+func staleNarrower(u *user, n int) { if n == 3 «|&& u.id == 4» { u.granted = 1 }; println() }
+func staleMinimum(u *user, n int) { if n «>|<» u.granted { u.granted = n }; println() }
 func staleEarlyRead(u *user, n int) { «u.granted = u.id; println(); u.id = n|u.id = n; println(); u.granted = u.id» }
 func staleOtherElement(u *user, n int) { u.rights[«n|u.id»] = 0; }
 func staleSecondObject(u *user, n int) { u.granted = 0; println(); «|u.next.granted = 0;» }
@@ -534,7 +536,7 @@ func answer(u *user, n int) {
 	staleSecondBranch(u, n); staleTwoBranches(u, n); staleOneBranch(u, n); staleTwice(u, n)
 	staleWider(u, n); staleWiderCall(u, n); staleThreshold(u, n); staleUnguarded(u, n)
 	freshSecondCheck(u, n); freshBeforeBranch(u, n); staleSecondCount(u, n); staleSecondReset(u, n)
-	staleFirstCount(u, n); staleLastReset(u, n); staleEarlyRead(u, n)
+	staleFirstCount(u, n); staleLastReset(u, n); staleEarlyRead(u, n); staleNarrower(u, n); staleMinimum(u, n)
 	staleOtherElement(u, n); staleSecondObject(u, n); staleEarlySetter(u, n); staleEarlyTest(u, n); staleEarlyGrant(u, n)
 	staleSkipped(u, n); staleOtherTest(u, n); staleWiderRound(u, n); staleMoreRounds(u, n)
 	staleLastRound(u, n); staleTwiceARound(u, n); staleMerged(u, n); staleDefaulted(u, n)

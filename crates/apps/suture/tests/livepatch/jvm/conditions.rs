@@ -478,6 +478,8 @@ class User {
     void whenSecondReset(int n) { role = 0; notify(); if (n > «9|5») { role = 0; } hashCode(); }
     void whenFirstCount(int n) { if (n > «9|5») { calls++; } hashCode(); calls++; }
     void whenLastReset(int n) { role = 0; notify(); role = n; hashCode(); «|role = 0;» }
+    void whenNarrower(int n) { if (n == 3 «|&& level == 4») { role = 1; } hashCode(); }
+    void whenMinimum(int n) { if (n «>|<» role) { role = n; } hashCode(); }
     void whenEarlyRead(int n) { «role = level; level = n;|level = n; role = level;» }
     void whenOtherElement(int n) { rights[«n|calls»] = 0; }
     void whenSecondObject(int n) { role = 0; hashCode(); «|group.role = 0;» }
@@ -550,7 +552,8 @@ fn a_copy_that_the_fix_drops_counts_while_its_objects_live() {
         "added checked cleared copied counted element isExpired loopBreak loopExpired loopLonger loopSkipped \
          loopStart loopTwice loopWider masked moved nested other passed \
          setByCall setComputed setConstant setFromMasked setFromOther setMasked setSome trimmed unparsed whenCaught \
-         whenEarlyGrant whenEarlyRead whenEarlySetter whenEarlyTest whenFirstCount whenLastReset whenOneBranch \
+         whenEarlyGrant whenEarlyRead whenEarlySetter whenEarlyTest whenFirstCount whenLastReset \
+         whenMinimum whenNarrower whenOneBranch \
          whenOtherElement whenOtherKey whenSecondBranch whenSecondCount whenSecondObject whenSecondReset \
          whenThreshold whenTwice whenTwoBranches whenUnguarded whenWider whenWiderCall \
          withArgument withAtomic withAttempts withBonus withCallee withChoice withCondition withConstant \
