@@ -226,6 +226,43 @@ impl<'d> Analysis<'_, 'd> {
                 && round.contains(&at)
                 && is_older()
                 && !self.find_serving(function, vec![round]).is_empty()
+        }) && (at == origin || needs(origin, at) || !self.is_renewed(function, origin, at))
+    }
+
+    /// Whether a loop that has once run `origin` always runs it before a step, because a fixed mode decides that.
+    fn is_renewed(&self, function: Id, origin: usize, at: usize) -> bool {
+        let (body, serving) = (self.body(function), self.serving(function));
+        let reached = |is_open: &dyn Fn(usize, usize) -> bool| {
+            reach([0], usize::MAX, |step| {
+                body.next[step].iter().copied().filter(move |to| is_open(step, *to))
+            })
+        };
+        let is_lent = |value| {
+            body.steps.iter().enumerate().any(|(at, step)| {
+                step.address.is_some_and(|slot| body.origins(at, Place::Slot(slot)).contains(&value))
+            })
+        };
+        let is_fixed = |test, place| match body.origins(test, place)[..] {
+            [value @ (made, Place::Register(_))] => {
+                made.is_none_or(|at| !serving.contains(&at)) && !is_lent(value)
+            }
+            _ => false,
+        };
+        let tests_mode = |test: usize| {
+            let step = &body.steps[test];
+            step.action == Action::Compare
+                && step.pointer.is_none()
+                && body.target(test).is_none()
+                && step.reads.iter().all(|place| is_fixed(test, *place))
+        };
+        serving.iter().any(|&branch| {
+            let [one, other] = body.next[branch][..] else { return false };
+            let decides = |(taken, left)| {
+                !reached(&|from, to| (from, to) != (branch, taken)).contains(&origin)
+                    && !reached(&|from, to| (from, to) != (branch, left) && to != origin).contains(&at)
+            };
+            body.origins(branch, Place::Flags).iter().all(|(test, _)| test.is_some_and(tests_mode))
+                && [(one, other), (other, one)].into_iter().any(decides)
         })
     }
 

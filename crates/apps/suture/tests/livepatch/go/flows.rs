@@ -608,19 +608,32 @@ func serve(lines *bufio.Scanner) {
 	}
 	println(served)
 }
+func staleOnce(n int) int { return n & «15|7» }
+func staleLent(n int) int { return n & «15|7» }
+func freshInMode(n int) int { return n & «15|7» }
+func finish(isFirst *bool) { *isFirst = false }
+func relay(lines *bufio.Scanner, isFramed, isFirst, isNew bool) {
+	for frame, once, lent := 0, 0, 0; lines.Scan(); println(frame, once, lent) {
+		n := len(lines.Text())
+		if isFramed { frame = freshInMode(n) }
+		if isFirst { once, isFirst = staleOnce(n), false }
+		if isNew { lent = staleLent(n); finish(&isNew) }
+	}
+}
 func parse(input []byte) {
 	for end := 0; ; end -= freshPosition(end) {
 		n, err := os.Stdin.Read(input[end:])
 		if end += n; err != nil { return }
 	}
 }
-func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()) } }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()); relay(lines, true, true, true) } }
 "#;
 
 #[test]
 fn a_serving_loop_keeps_totals_and_texts_that_it_makes_of_results() {
     let (_, built) = changed(INSTALLED, TOTALS, "");
-    let expected = ["Balance", "Previous", "Quota", "Text"].map(|kind| format!("main.stale{kind}"));
+    let expected =
+        ["Balance", "Lent", "Once", "Previous", "Quota", "Text"].map(|kind| format!("main.stale{kind}"));
     assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
 }
 
