@@ -287,6 +287,18 @@ impl<'d> Body<'d> {
         self.find_origins(at, place, &[])
     }
 
+    /// Whether a use can get a value that `origin` made before it last ran.
+    pub(super) fn outlives_next_run(&self, origin: usize, used: (usize, Place)) -> bool {
+        let is_own = |at, place| self.origins(at, place).iter().any(|(own, _)| *own == Some(origin));
+        let copies = self.steps.iter().filter(|step| step.action == Action::Copy);
+        is_own(used.0, used.1)
+            && copies.flat_map(|step| &step.writes).collect::<BTreeSet<_>>().into_iter().any(|&place| {
+                !self.overwrites(origin, place)
+                    && is_own(origin, place)
+                    && self.possible_uses(Some(origin), place).contains(&used)
+            })
+    }
+
     /// The same, but an element of a container comes from the call that has put it into the frame.
     pub(super) fn object_origins(&self, at: usize, place: Place) -> Vec<Origin> {
         self.find_origins(at, place, &self.filled)

@@ -203,18 +203,17 @@ impl<'d> Analysis<'_, 'd> {
             !reach([0], usize::MAX, |step| body.next[step].iter().copied().filter(|to| *to != earlier))
                 .contains(&later)
         };
-        // A use that only the origin leads to belongs to the same request, unless it compares with an earlier result.
-        let is_immediate = || {
-            at != origin
-                && needs(origin, at)
-                && (body.steps[at].action != Action::Compare
-                    || body.origins(at, place).iter().all(|(own, _)| *own != Some(origin)))
-        };
-        if !serving.contains(&origin) || !serving.contains(&at) || is_immediate() {
+        if !serving.contains(&origin) || !serving.contains(&at) {
             return false;
         }
 
-        body.origins(at, place).into_iter().any(|(first, _)| {
+        let firsts = body.origins(at, place);
+        // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
+        let is_earlier = || at == origin || firsts.len() > 1 && body.outlives_next_run(origin, (at, place));
+        if needs(origin, at) && !is_earlier() {
+            return false;
+        }
+        firsts.iter().any(|&(first, _)| {
             let [after, before]: [BTreeSet<_>; 2] = [&body.next, &body.previous].map(|edges| {
                 let next = |step: usize| edges[step].iter().copied().filter(|to| Some(*to) != first);
                 reach(next(origin), usize::MAX, next).into_iter().collect()
@@ -226,7 +225,7 @@ impl<'d> Analysis<'_, 'd> {
                 && round.contains(&at)
                 && is_older()
                 && !self.find_serving(function, vec![round]).is_empty()
-        }) && (at == origin || needs(origin, at) || !self.is_renewed(function, origin, at))
+        }) && (is_earlier() || !self.is_renewed(function, origin, at))
     }
 
     /// Whether a loop that has once run `origin` always runs it before a step, because a fixed mode decides that.

@@ -243,7 +243,6 @@ fn passes_otherwise(
         let is_replaced = edits.all.iter().any(|other| other.is_replaced && other.ids[side] == callee);
         theirs.iter().filter(|other| other.sink == output.sink && !other.is_among(ours)).find_map(|other| {
             let lacking = || other.inputs.difference(&output.inputs);
-
             let is_only_copied_here = output.inputs.contains(&COPY) && !other.inputs.contains(&COPY);
             if output.inputs.contains(&Input::Frame)
                 && !is_only_copied_here

@@ -608,6 +608,16 @@ func serve(lines *bufio.Scanner) {
 	}
 	println(served)
 }
+func staleChosen(n int) int { return n & «15|7» }
+func freshOrDefault(n int) int { return n & «15|7» }
+func choose(lines *bufio.Scanner, usual int) {
+	for rights := 0; lines.Scan(); {
+		n, answer := len(lines.Text()), usual
+		if own := staleChosen(n); n > 9 { rights = own; println() }
+		if own := freshOrDefault(n); n > 9 { answer = own; println() }
+		println(rights, answer)
+	}
+}
 func staleOnce(n int) int { return n & «15|7» }
 func staleLent(n int) int { return n & «15|7» }
 func freshInMode(n int) int { return n & «15|7» }
@@ -626,14 +636,14 @@ func parse(input []byte) {
 		if end += n; err != nil { return }
 	}
 }
-func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()); relay(lines, true, true, true) } }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()); relay(lines, true, true, true); choose(lines, 1) } }
 "#;
 
 #[test]
 fn a_serving_loop_keeps_totals_and_texts_that_it_makes_of_results() {
     let (_, built) = changed(INSTALLED, TOTALS, "");
-    let expected =
-        ["Balance", "Lent", "Once", "Previous", "Quota", "Text"].map(|kind| format!("main.stale{kind}"));
+    let expected = ["Balance", "Chosen", "Lent", "Once", "Previous", "Quota", "Text"]
+        .map(|kind| format!("main.stale{kind}"));
     assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
 }
 

@@ -146,7 +146,8 @@ impl Walk<'_, '_> {
                 continue;
             }
             let (is_used, next) = self.step(site, location);
-            let adds = is_used && accumulates(&graph.code[site]);
+            let stays = graph.code[site].op0_kind() != OpKind::Memory || graph.slot(site).is_some();
+            let adds = is_used && stays && accumulates(&graph.code[site]);
             let is_later = history.has_waited && (without[site] || history.has_returned && is_used);
             let is_lent =
                 || matches!(location, Location::Slot(slot) if self.lends(site, slot, offset, round));
@@ -171,8 +172,9 @@ impl Walk<'_, '_> {
 
     /// Whether a call such as `read` gets a value as its buffer or as the length of that.
     fn is_buffer(&self, site: Site, location: Location) -> bool {
-        let mut words =
-            self.program.callee(self.function, site).split(|letter: char| !letter.is_alphabetic());
+        // Digits separate the parts of a mangled name.
+        let parts = self.program.callee(self.function, site).trim_end_matches("_chk").split(char::is_numeric);
+        let mut words = parts.filter_map(|part| part.rsplit('_').next());
         matches!(location, Location::Register(Register::RSI | Register::RDX, _))
             && self.may_take(site, location)
             && words.any(|word| ["read", "fread", "recv", "recvfrom"].contains(&word))
