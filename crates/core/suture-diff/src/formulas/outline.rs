@@ -36,11 +36,38 @@ impl<C: Code> Formulas<C> {
         }
         let (_, calls) = branches_and_calls(&self.code);
         work.extend(calls.into_iter().map(|at| (at, self.written(at).number().into())));
-        let results = results(self).into_iter().map(|(at, value)| (at, value.number().into())).collect();
+        let mut results: Vec<_> =
+            results(self).into_iter().map(|(at, value)| (at, value.number().into())).collect();
+        if !results.is_empty() {
+            results.extend(self.returned_parameters());
+        }
         let (successors, entry, exits) = (self.code.successors(), self.code.entry(), self.code.exits());
         self.paths
             .insert(Rc::new(Paths::new(Outline { successors, entry, exits, branches, work, results })))
             .clone()
+    }
+
+    /// The copies that make a parameter the result, with their values.
+    fn returned_parameters(&mut self) -> Vec<(usize, u64)> {
+        let mut found = Vec::new();
+        for exit in self.code.exits() {
+            for location in self.code.results(exit).into_iter().map(Location::of) {
+                let writers = self.definitions.reaching(&self.code, exit, location);
+                for &at in writers.iter().flatten() {
+                    let copy = self.code.instructions()[at];
+                    if copy.mnemonic() == Mnemonic::Mov
+                        && copy.op1_kind() == OpKind::Register
+                        && matches!(
+                            self.definitions.origins(&self.code, at, Location::of(copy.op1_register()))[..],
+                            [(None, _)]
+                        )
+                    {
+                        found.push((at, self.result(at, location).number().into()));
+                    }
+                }
+            }
+        }
+        found
     }
 
     fn conditions(&mut self, branch: usize) -> Vec<Condition> {
