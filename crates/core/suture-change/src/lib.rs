@@ -5,6 +5,7 @@
 //! ```
 #![forbid(unsafe_code)]
 
+pub mod control;
 pub mod critical;
 pub mod impact;
 pub mod names;

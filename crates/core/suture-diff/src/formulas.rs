@@ -91,6 +91,12 @@ pub struct Formula {
     conditions: BTreeSet<u32>,
 }
 
+/// Whether an instruction reads `rax`, and writes that and `rdx`, without naming them. The division by a constant multiplies so.
+pub fn has_implicit_operands(instruction: &Instruction) -> bool {
+    matches!(instruction.mnemonic(), Mnemonic::Div | Mnemonic::Idiv | Mnemonic::Mul | Mnemonic::Imul)
+        && instruction.op_count() == 1
+}
+
 impl Formula {
     fn of(number: u32) -> Self {
         Self { alternatives: [number].into(), conditions: BTreeSet::new() }
@@ -350,7 +356,7 @@ impl<C: Code> Formulas<C> {
                 let mut inputs: Vec<_> =
                     operands.into_iter().map(|number| self.operand(at, number)).collect();
                 inputs.extend(implied.map(|location| self.read(at, location)));
-                fingerprint((name, inputs))
+                fingerprint((name, inputs, has_implicit_operands(&instruction).then_some(location)))
             }
         })
     }

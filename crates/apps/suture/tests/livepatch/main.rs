@@ -39,6 +39,7 @@ mod programs;
 mod range_thunk;
 mod remote_calls;
 mod runtimes;
+mod serving_loops;
 mod shadows;
 mod shared_builds;
 mod shown;

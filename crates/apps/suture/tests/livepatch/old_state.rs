@@ -73,7 +73,7 @@ fn a_copy_that_the_fix_drops_stays_in_live_objects() {
 #[test]
 fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
     for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
-        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 99);
+        lists_the_stale(&Pair::build("c/recomputed.c", compiler), 102);
     }
 }
 

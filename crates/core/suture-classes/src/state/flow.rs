@@ -287,7 +287,7 @@ pub(super) fn digest(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-fn is_store(instruction: &Instruction) -> bool {
+pub(super) fn is_store(instruction: &Instruction) -> bool {
     matches!(instruction, Instruction::Local(opcode, _) if *opcode > ALOAD)
 }
 

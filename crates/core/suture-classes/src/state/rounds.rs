@@ -1,11 +1,14 @@
 //! Finds results that a serving loop keeps in its own variables, such as the rights of its connection.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use suture_classfile::opcode::{AASTORE, DSUB, GOTO, IADD, IASTORE, INVOKEVIRTUAL};
+use suture_change::control::Iteration;
+use suture_classfile::opcode::{AASTORE, DSUB, GOTO, IADD, IASTORE, INVOKEVIRTUAL, PUTFIELD};
 use suture_classfile::{Instruction, Member};
 
 use super::effects::Trace;
+use super::flow::{Flow, Sources, is_store, successors};
 use super::idioms;
 use super::program::{Program, Side};
 
@@ -30,9 +33,53 @@ pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>) -> bool
             })
         };
         start <= end
-            && (start..=end).any(is_kept)
+            && !trace.results.is_empty()
             && waits(program, &flow.instructions[start..=end], WAIT_DEPTH)
+            && ((start..=end).any(is_kept) || decides_on_state(trace, &(start..=end)))
     })
+}
+
+/// Whether a loop tests a changed result, and then sets a flag or a counter that a later request uses.
+fn decides_on_state(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>) -> bool {
+    let flow = trace.flow;
+    let inside = |(at, step)| successors(at, step).into_iter().filter(|to| round.contains(to)).collect();
+    let next: Vec<Vec<_>> = flow.instructions.iter().enumerate().map(inside).collect();
+    let (iteration, mut chosen) = (Iteration::new(&next, *round.start(), *round.start()), BTreeSet::new());
+    for place in round.clone() {
+        let sources = || flow.operands[place].iter().flat_map(|sources| sources.iter());
+        if sources().any(|node| chosen.contains(node))
+            || next[place].len() > 1 && sources().any(|node| is_result(trace, round, *node, OPERATIONS_MAX))
+        {
+            chosen.insert(place);
+            chosen.extend(iteration.controlled_by(place));
+        }
+    }
+    chosen.into_iter().any(|place| match &flow.instructions[place] {
+        Instruction::Increment(slot, _) => {
+            is_live(flow, &next, *round.start(), *slot) && is_quota(trace, round, place)
+        }
+        store @ Instruction::Local(_, slot) => {
+            is_store(store) && is_live(flow, &next, *round.start(), *slot) && is_quota(trace, round, place)
+        }
+        other => {
+            (adds(other) || matches!(other, Instruction::Member(PUTFIELD, _)))
+                && flow.operand(place, 0).iter().any(|node| !round.contains(node))
+        }
+    })
+}
+
+/// Whether any path from a place reads a variable before it assigns that.
+fn is_live(flow: &Flow<'_>, next: &[Vec<usize>], start: usize, variable: u16) -> bool {
+    let (mut open, mut seen) = (vec![start], BTreeSet::new());
+    while let Some(place) = open.pop() {
+        let instruction = &flow.instructions[place];
+        if !matches!(instruction, Instruction::Local(_, slot) if *slot == variable) {
+            open.extend(next[place].iter().filter(|to| seen.insert(**to)));
+        } else if !is_store(instruction) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Whether a node is the result of a changed callee, or is computed from one.
@@ -54,19 +101,19 @@ fn is_result(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>, node: usize, 
         || operations > 0 && sources.any(|source| is_result(trace, round, source, operations - 1))
 }
 
-/// A sum that the loop only adds to is a statistic, and one that a read gets is a position in its buffer.
+/// A sum that the loop only adds to is a statistic, and one that a read gets as its offset is a position.
 fn is_quota(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>, sum: usize) -> bool {
     let (flow, mut sums, mut is_used) = (trace.flow, vec![sum], false);
     // The second pass finds the uses in the next round.
     for place in round.clone().chain(round.clone()) {
-        if (0..flow.operands[place].len())
-            .flat_map(|slot| flow.operand(place, slot))
-            .any(|node| sums.contains(&node))
-        {
+        let is_sum = |sources: &Sources| sources.iter().any(|node| sums.contains(node));
+        if flow.operands[place].iter().any(is_sum) {
             match &flow.instructions[place] {
-                Instruction::Plain(IADD..=DSUB) => sums.push(place),
+                Instruction::Plain(IADD..=DSUB) | Instruction::Increment(..) => sums.push(place),
                 Instruction::Member(_, method)
-                    if method.name.starts_with("read") && method.descriptor.contains('[') =>
+                    if method.name.starts_with("read")
+                        && method.descriptor.contains('[')
+                        && matches!(&flow.operands[place][..], [.., offset, _] if is_sum(offset)) =>
                 {
                     return false;
                 }

@@ -277,7 +277,7 @@ impl<'d> Body<'d> {
         reach([at], usize::MAX, |step| self.next[step].iter().copied())
     }
 
-    fn overwrites(&self, at: usize, place: Place) -> bool {
+    pub(super) fn overwrites(&self, at: usize, place: Place) -> bool {
         let step = &self.steps[at];
         step.writes.contains(&place) || step.action == Action::Call && !matches!(place, Place::Slot(_))
     }
@@ -335,7 +335,8 @@ impl<'d> Body<'d> {
         self.find_uses(origin, place, false).0
     }
 
-    /// The same, the indirect calls that have the value in a register for arguments, and the calls that get its address.
+    /// The same, the loads with that index, the indirect calls that have the value in a register for arguments,
+    /// and the calls that get its address.
     pub(crate) fn possible_uses(&self, origin: Option<usize>, place: Place) -> Vec<(usize, Place)> {
         self.find_uses(origin, place, true).0
     }
@@ -367,7 +368,8 @@ impl<'d> Body<'d> {
                 };
                 if step.reads.contains(&place)
                     || step.pointer.is_some_and(|(base, _)| base == place)
-                    || has_indirect && self.is_indirect(at) && PASSED.contains(&place)
+                    || has_indirect
+                        && (self.is_indirect(at) && PASSED.contains(&place) || step.index() == Some(place))
                 {
                     match step.action {
                         Action::Copy => copies.extend(step.copies_of(place).map(|to| (Some(at), to))),

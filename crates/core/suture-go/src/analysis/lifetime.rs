@@ -1,5 +1,7 @@
 //! Follows a value through calls and channels, to a place that outlives a request.
 
+mod arithmetic;
+mod branches;
 mod owners;
 mod rounds;
 
@@ -207,6 +209,7 @@ impl<'a, 'd> Search<'a, 'd> {
         for (at, place) in body.possible_uses(origin, place) {
             let step = &body.steps[at];
             match step.action {
+                Action::Load if !context.is_plain && step.index() == Some(place) => continue,
                 Action::Store if step.reads.contains(&place) => self.stored(context, at),
                 Action::Call => self.passed(context, at, place),
                 Action::Return => self.returned(context, place),
@@ -215,10 +218,7 @@ impl<'a, 'd> Search<'a, 'd> {
                     let checked = Context { change: Change::Checked, ..context.clone() };
                     self.add(&checked, Lead::Value((Some(at), Place::Flags)));
                 }
-                // A sum of two values is a counter or a position. Only scaling keeps a value.
-                Action::Compute | Action::Load
-                    if step.reads.len() + usize::from(step.action == Action::Load) == 1 =>
-                {
+                Action::Compute | Action::Load if context.passes_through(&body, (at, place)) => {
                     let context = &context.doubtful_if(step.action == Action::Load);
                     for to in step.writes.iter().filter(|to| **to != Place::Flags) {
                         self.add(context, Lead::Value((Some(at), *to)));

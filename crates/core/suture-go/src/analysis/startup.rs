@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
 
 use super::{Analysis, reach};
-use crate::arch::{self, Action, Place};
+use crate::arch::{self, Action};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -196,76 +196,8 @@ impl<'d> Analysis<'_, 'd> {
         )
     }
 
-    /// Whether a serving loop sets a variable at `origin` that is older than the loop, and a step finds it in a place.
-    pub(super) fn is_carried(&self, function: Id, origin: usize, (at, place): (usize, Place)) -> bool {
-        let (body, serving) = (self.body(function), self.serving(function));
-        let needs = |earlier: usize, later: usize| {
-            !reach([0], usize::MAX, |step| body.next[step].iter().copied().filter(|to| *to != earlier))
-                .contains(&later)
-        };
-        if !serving.contains(&origin) || !serving.contains(&at) {
-            return false;
-        }
-
-        let firsts = body.origins(at, place);
-        // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
-        let is_earlier = || at == origin || firsts.len() > 1 && body.outlives_next_run(origin, (at, place));
-        if needs(origin, at) && !is_earlier() {
-            return false;
-        }
-        firsts.iter().any(|&(first, _)| {
-            let [after, before]: [BTreeSet<_>; 2] = [&body.next, &body.previous].map(|edges| {
-                let next = |step: usize| edges[step].iter().copied().filter(|to| Some(*to) != first);
-                reach(next(origin), usize::MAX, next).into_iter().collect()
-            });
-            // Another branch of the same round doesn't lie on every path to the origin.
-            let is_older = || first.is_none_or(|first| needs(first, origin));
-            let round = &after & &before;
-            round.contains(&origin)
-                && round.contains(&at)
-                && is_older()
-                && !self.find_serving(function, vec![round]).is_empty()
-        }) && (is_earlier() || !self.is_renewed(function, origin, at))
-    }
-
-    /// Whether a loop that has once run `origin` always runs it before a step, because a fixed mode decides that.
-    fn is_renewed(&self, function: Id, origin: usize, at: usize) -> bool {
-        let (body, serving) = (self.body(function), self.serving(function));
-        let reached = |is_open: &dyn Fn(usize, usize) -> bool| {
-            reach([0], usize::MAX, |step| {
-                body.next[step].iter().copied().filter(move |to| is_open(step, *to))
-            })
-        };
-        let is_lent = |value| {
-            body.steps.iter().enumerate().any(|(at, step)| {
-                step.address.is_some_and(|slot| body.origins(at, Place::Slot(slot)).contains(&value))
-            })
-        };
-        let is_fixed = |test, place| match body.origins(test, place)[..] {
-            [value @ (made, Place::Register(_))] => {
-                made.is_none_or(|at| !serving.contains(&at)) && !is_lent(value)
-            }
-            _ => false,
-        };
-        let tests_mode = |test: usize| {
-            let step = &body.steps[test];
-            step.action == Action::Compare
-                && step.pointer.is_none()
-                && body.target(test).is_none()
-                && step.reads.iter().all(|place| is_fixed(test, *place))
-        };
-        serving.iter().any(|&branch| {
-            let [one, other] = body.next[branch][..] else { return false };
-            let decides = |(taken, left)| {
-                !reached(&|from, to| (from, to) != (branch, taken)).contains(&origin)
-                    && !reached(&|from, to| (from, to) != (branch, left) && to != origin).contains(&at)
-            };
-            body.origins(branch, Place::Flags).iter().all(|(test, _)| test.is_some_and(tests_mode))
-                && [(one, other), (other, one)].into_iter().any(decides)
-        })
-    }
-
-    fn find_serving(&self, function: Id, loops: Vec<BTreeSet<usize>>) -> BTreeSet<usize> {
+    /// Whether any of these calls waits for input.
+    pub(super) fn waits(&self, function: Id, calls: &[usize]) -> bool {
         let body = self.body(function);
         let opens_file = |id: Id| {
             self.targets(id)
@@ -280,8 +212,16 @@ impl<'d> Analysis<'_, 'd> {
             let is_followed = !names::is_runtime(self.name(id)) && !opens_file(id);
             self.targets(id).filter(move |callee| is_followed && self.is_function(*callee))
         };
+        calls.iter().any(|at| body.target(*at).is_none()) && waits_in_method(function)
+            || reach(calls.iter().filter_map(|at| body.target(*at)), WAIT_DEPTH, callees)
+                .into_iter()
+                .any(|id| waits(self.name(id)) || waits_in_method(id))
+    }
+
+    pub(super) fn find_serving(&self, function: Id, loops: Vec<BTreeSet<usize>>) -> BTreeSet<usize> {
+        let body = self.body(function);
         let is_serving = |steps: &BTreeSet<usize>| {
-            let calls = || body.calls().filter(|at| steps.contains(at));
+            let calls: Vec<_> = body.calls().filter(|at| steps.contains(at)).collect();
             let returns =
                 |first: &usize| body.after(*first).iter().any(|at| body.steps[*at].action == Action::Return);
             let leaves = || {
@@ -293,10 +233,7 @@ impl<'d> Analysis<'_, 'd> {
                 })
             };
             !steps.first().is_some_and(returns) && !leaves()
-                || calls().any(|at| body.target(at).is_none()) && waits_in_method(function)
-                || reach(calls().filter_map(|at| body.target(at)), WAIT_DEPTH, callees)
-                    .into_iter()
-                    .any(|id| waits(self.name(id)) || waits_in_method(id))
+                || !calls.is_empty() && self.waits(function, &calls)
         };
         loops.into_iter().filter(is_serving).flatten().collect()
     }

@@ -630,20 +630,60 @@ func relay(lines *bufio.Scanner, isFramed, isFirst, isNew bool) {
 		if isNew { lent = staleLent(n); finish(&isNew) }
 	}
 }
+type mode struct{ id int; isNew bool }
+func staleMember(n int) int { return n & «15|7» }
+func staleShare(n int) int { return n & «15|7» }
+func leave(own *mode) { own.isNew = false }
+func divide(lines *bufio.Scanner, isNew bool, parts int) {
+	own := mode{parts, isNew}
+	for member, share := 0, 0; lines.Scan(); println(member, share) {
+		n := len(lines.Text())
+		if own.isNew { member = staleMember(n); leave(&own) }
+		if n > 9 { share = staleShare(n) % parts }
+	}
+}
 func parse(input []byte) {
 	for end := 0; ; end -= freshPosition(end) {
 		n, err := os.Stdin.Read(input[end:])
 		if end += n; err != nil { return }
 	}
 }
-func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()); relay(lines, true, true, true); choose(lines, 1) } }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()); relay(lines, true, true, true); choose(lines, 1); divide(lines, true, 2) } }
 "#;
 
 #[test]
 fn a_serving_loop_keeps_totals_and_texts_that_it_makes_of_results() {
     let (_, built) = changed(INSTALLED, TOTALS, "");
-    let expected = ["Balance", "Chosen", "Lent", "Once", "Previous", "Quota", "Text"]
+    let expected = ["Balance", "Chosen", "Lent", "Member", "Once", "Previous", "Quota", "Share", "Text"]
         .map(|kind| format!("main.stale{kind}"));
+    assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
+}
+
+const ARITHMETIC: &str = r#"package main
+import ("bufio"; "os")
+type user struct{ sum, product, share, rest, mask, bit, entry, position int }
+var kept, table = &user{}, [16]int{9: 1}
+func staleBit(n int) int { return n & «15|7» }
+func staleEntry(n int) int { return n & «15|7» }
+func staleMask(n int) int { return n & «15|7» }
+func staleProduct(n int) int { return n & «15|7» }
+func staleRest(n int) int { return n & «15|7» }
+func staleShare(n int) int { return n & «15|7» }
+func staleSum(n int) int { return n & «15|7» }
+func freshPosition(n int) int { return n & «15|7» }
+func logIn(u *user, n int) {
+	u.sum, u.product, u.share, u.rest = staleSum(n)+n, staleProduct(n)*n, staleShare(n)/10, staleRest(n)%n
+	u.mask, u.bit, u.entry = staleMask(n)&n, n<<staleBit(n), table[staleEntry(n)]
+	u.position += freshPosition(n)
+}
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { logIn(kept, len(lines.Text())) } }
+"#;
+
+#[test]
+fn a_changed_number_is_followed_through_arithmetic() {
+    let (_, built) = changed(INSTALLED, ARITHMETIC, "");
+    let expected =
+        ["Bit", "Entry", "Mask", "Product", "Rest", "Share", "Sum"].map(|kind| format!("main.stale{kind}"));
     assert_eq!(listed(&built, "already_run", &["function"]), expected, "{built:?}");
 }
 

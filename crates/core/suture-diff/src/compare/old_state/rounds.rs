@@ -1,9 +1,11 @@
 //! Finds values that a serving loop keeps in its own variables, such as the rights of its connection.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use iced_x86::{Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 use rustc_hash::FxHashSet;
+use suture_change::control::Iteration;
 
 use super::arities::ARGUMENTS;
 use super::graph::Site;
@@ -36,7 +38,7 @@ enum Location {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 struct History {
     has_waited: bool,
-    /// It was added to another value.
+    /// It was added to another value, or has decided on an assignment.
     is_total: bool,
     /// It has outlived the next call.
     has_returned: bool,
@@ -112,56 +114,114 @@ pub(super) fn is_carried(
         loops.iter().any(|sites| sites.contains(site)) && program.waits(function, *site, Wait::EventOrInput)
     };
     let waits: BTreeSet<_> = graph.calls.keys().copied().filter(is_wait).collect();
-    let mut walk = Walk { program, function, info: InstructionInfoFactory::new() };
-    loops.iter().any(|sites| !sites.is_disjoint(&waits) && walk.is_carried(origin, output, sites, &waits))
+    loops.iter().filter(|round| !round.is_disjoint(&waits)).any(|round| {
+        let without = graph.reach(graph.entry, &|from, _| from != origin || !round.contains(&origin));
+        let (waits, branches, info) = (&waits & round, Vec::new(), InstructionInfoFactory::new());
+        Walk { program, function, origin, round, waits, without, branches, info }.is_carried(output)
+    })
 }
 
 struct Walk<'a, 'd> {
     program: &'a Program<'a, 'd>,
     function: EntityId,
+    origin: Site,
+    round: &'a BTreeSet<Site>,
+    waits: BTreeSet<Site>,
+    /// Whether each instruction can be reached without the origin.
+    without: Vec<bool>,
+    /// The branches that depend on the value.
+    branches: Vec<Site>,
     info: InstructionInfoFactory,
 }
 
 impl Walk<'_, '_> {
-    fn is_carried(
-        &mut self,
-        origin: Site,
-        output: Option<(i64, i64)>,
-        round: &BTreeSet<Site>,
-        waits: &BTreeSet<Site>,
-    ) -> bool {
+    fn is_carried(&mut self, output: Option<(i64, i64)>) -> bool {
         let graph = self.program.graph(self.function);
-        // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
-        let without = graph.reach(graph.entry, &|from, _| from != origin || !round.contains(&origin));
-        let (first, offset) = output.map_or((Location::Register(Register::RAX, 0), 0), |(start, offset)| {
-            (Location::Slot(start.wrapping_add(offset)), offset)
+        let first = output.map_or(Location::Register(Register::RAX, 0), |(start, offset)| {
+            Location::Slot(start.wrapping_add(offset))
         });
-        let mut open: Vec<_> =
-            graph.next[origin].iter().map(|site| (*site, first, History::default())).collect();
+        if self.is_used_later(self.origin, first, Some(output.map_or(0, |(_, offset)| offset))) {
+            return true;
+        }
+        let iteration = LazyCell::new({
+            let (graph, origin) = (&graph, self.origin);
+            move || Iteration::new(&graph.next, graph.entry, origin)
+        });
+        let (mut tested, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        while let Some(branch) = self.branches.pop() {
+            if tested.insert(branch)
+                && iteration
+                    .controlled_by(branch)
+                    .into_iter()
+                    .any(|site| seen.insert(site) && self.has_lasting_effect(site))
+            {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Whether a later request can tell that an instruction has run.
+    fn has_lasting_effect(&mut self, site: Site) -> bool {
+        let Self { program, function, .. } = *self;
+        let (graph, values) = (program.graph(function), program.values(function));
+        let (instruction, slot) = (&graph.code[site], graph.slot(site));
+        let register = instruction.op0_register().full_register();
+        let is_spill = |&(at, own): &(Site, i64)| {
+            Some(own) == slot
+                && self.round.contains(&at)
+                && graph.code[at].op1_register().full_register() == register
+        };
+        let location = match (register, slot) {
+            _ if !writes(self.info.info(instruction).op0_access()) => return self.fills_container(site),
+            (Register::None, Some(slot)) => Location::Slot(slot),
+            (Register::None, None) => {
+                let mut stores = values.stores.iter().filter(|store| store.site == site);
+                return stores.any(|store| is_served(program, function, site, &store.base, store.offset));
+            }
+            (Register::RSP, _) => return false,
+            _ if values.slots.iter().any(is_spill) => return false,
+            _ => Location::Register(register, 0),
+        };
+        self.is_used_later(site, location, None)
+    }
+
+    /// Follows what an instruction leaves in a location. Only the origin's own value has an `offset` in its object.
+    fn is_used_later(&mut self, start: Site, first: Location, offset: Option<i64>) -> bool {
+        let graph = self.program.graph(self.function);
+        let is_output = start == self.origin && matches!(first, Location::Slot(_));
+        let history = History { is_total: start != self.origin, ..History::default() };
+        let mut open: Vec<_> = graph.next[start].iter().map(|site| (*site, first, history)).collect();
         let (mut seen, mut uses_total, mut is_position) = (FxHashSet::default(), false, false);
         while let Some(state @ (site, location, mut history)) = open.pop() {
-            let is_wait = waits.contains(&site) && round.contains(&site);
+            let (is_wait, is_inside) = (self.waits.contains(&site), self.round.contains(&site));
             // `is_served` decides on the output itself, whose slot other calls may fill.
-            if !seen.insert(state) || is_wait && (location == first || self.reads_into(site, location)) {
+            if !seen.insert(state)
+                || is_wait && (is_output && location == first || self.reads_into(site, location))
+            {
                 continue;
             }
             let (is_used, next) = self.step(site, location);
             let stays = graph.code[site].op0_kind() != OpKind::Memory || graph.slot(site).is_some();
-            let adds = is_used && stays && accumulates(&graph.code[site]);
-            let is_later = history.has_waited && (without[site] || history.has_returned && is_used);
-            let is_lent =
-                || matches!(location, Location::Slot(slot) if self.lends(site, slot, offset, round));
-            if round.contains(&site) && (is_later || self.fills_container(site)) && (is_used || is_lent()) {
+            let adds = is_used && stays && accumulates(&graph.code[site], history.is_total);
+            // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
+            let is_later = history.has_waited
+                && (self.without[site] || history.has_returned && (is_used || offset.is_none()));
+            let is_lent = || matches!(location, Location::Slot(slot) if self.lends(site, slot, offset));
+            if is_inside && (is_later || self.fills_container(site)) && (is_used || is_lent()) {
                 if !history.is_total {
                     return true;
                 }
                 uses_total |= !adds && self.may_take(site, location);
             }
+            if is_inside && is_used && !is_later && graph.next[site].len() > 1 {
+                self.branches.push(site);
+            }
             is_position |= is_wait && self.is_buffer(site, location);
             history.has_waited |= is_wait;
             // A callee may overwrite its output unseen.
-            history.has_returned |= site == origin
-                && (history.is_total || output.is_none() || matches!(location, Location::Register(..)));
+            history.has_returned |= site == self.origin
+                && (history.is_total || !is_output || matches!(location, Location::Register(..)));
             history.is_total |= adds;
             for location in next {
                 open.extend(graph.next[site].iter().map(|site| (*site, location, history)));
@@ -170,14 +230,19 @@ impl Walk<'_, '_> {
         uses_total && !is_position
     }
 
-    /// Whether a call such as `read` gets a value as its buffer or as the length of that.
+    /// Whether a call such as `read` gets a value as the address of its buffer.
     fn is_buffer(&self, site: Site, location: Location) -> bool {
         // Digits separate the parts of a mangled name.
         let parts = self.program.callee(self.function, site).trim_end_matches("_chk").split(char::is_numeric);
         let mut words = parts.filter_map(|part| part.rsplit('_').next());
-        matches!(location, Location::Register(Register::RSI | Register::RDX, _))
-            && self.may_take(site, location)
-            && words.any(|word| ["read", "fread", "recv", "recvfrom"].contains(&word))
+        let Location::Register(register, _) = location else { return false };
+        self.may_take(site, location)
+            && words.any(|word| {
+                matches!(
+                    (word, register),
+                    ("fread", Register::RDI) | ("read" | "recv" | "recvfrom", Register::RSI)
+                )
+            })
     }
 
     /// False if a value is merely left in a register for which the callee has no parameter.
@@ -237,13 +302,14 @@ impl Walk<'_, '_> {
         let mut next = Vec::from_iter((!is_lost).then_some(location));
         if is_read {
             next.extend((instruction.rflags_modified() != 0).then_some(Location::Flags));
-            next.extend(match instruction.op0_kind() {
-                _ if !writes(info.op0_access()) => None,
-                OpKind::Register => {
-                    Some(Location::Register(instruction.op0_register().full_register(), offset))
-                }
-                _ => slot.map(|slot| Location::Slot(slot.wrapping_add(offset))),
-            });
+            // Some instructions don't name their results, such as `cdqe` and `div`.
+            let written = info
+                .used_registers()
+                .iter()
+                .filter(|used| writes(used.access()) && used.register() != Register::RSP);
+            next.extend(written.map(|used| Location::Register(used.register().full_register(), offset)));
+            let is_stored = instruction.op0_kind() == OpKind::Memory && writes(info.op0_access());
+            next.extend(slot.filter(|_| is_stored).map(|slot| Location::Slot(slot.wrapping_add(offset))));
         }
         let is_copy = matches!(
             instruction.mnemonic(),
@@ -305,7 +371,7 @@ impl Walk<'_, '_> {
 
     /// Whether an instruction takes the address of a copy that has a `slot` at an `offset`, or of an object with
     /// that slot which is older than the loop.
-    fn lends(&self, site: Site, slot: i64, offset: i64, round: &BTreeSet<Site>) -> bool {
+    fn lends(&self, site: Site, slot: i64, offset: Option<i64>) -> bool {
         let graph = self.program.graph(self.function);
         let taken = |at: Site| match graph.code[at].mnemonic() {
             Mnemonic::Lea => graph.slot(at),
@@ -318,22 +384,30 @@ impl Walk<'_, '_> {
         let passed = passed
             .filter_map(|value| if let [Source::Frame(start)] = value[..] { Some(start) } else { None });
         let is_initialised = |&(at, start): &(Site, i64)| {
-            !round.contains(&at)
+            !self.round.contains(&at)
                 && usize::try_from(slot.wrapping_sub(start))
                     .is_ok_and(|offset| offset < graph.code[at].memory_size().size())
         };
+        let is_constructed = |start| {
+            values.calls.iter().any(|(at, call)| {
+                !self.round.contains(at)
+                    && call.arguments[0] == [Source::Frame(start)]
+                    && graph.after(*at)[site]
+            })
+        };
         taken(site).into_iter().chain(passed).any(|start| {
-            start.wrapping_add(offset) == slot
+            offset == Some(slot.wrapping_sub(start))
                 || start <= slot
-                    && values.slots.iter().any(is_initialised)
+                    && (values.slots.iter().any(is_initialised) || offset.is_none() && is_constructed(start))
                     && (0..graph.code.len()).filter_map(taken).all(|other| other <= start || other > slot)
         })
     }
 }
 
-/// Whether an instruction combines two values, as that of a quota or of a set of rights does.
-fn accumulates(instruction: &Instruction) -> bool {
+/// Whether an instruction combines two values, as that of a quota or of a set of rights does, or advances a total.
+fn accumulates(instruction: &Instruction, is_total: bool) -> bool {
     match instruction.mnemonic() {
+        Mnemonic::Add | Mnemonic::Sub | Mnemonic::Inc | Mnemonic::Dec | Mnemonic::Lea if is_total => true,
         Mnemonic::Add | Mnemonic::Sub | Mnemonic::Xor | Mnemonic::Or | Mnemonic::And => {
             instruction.try_immediate(1).is_err()
         }

@@ -15,6 +15,7 @@ use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
 use super::values::{Call, Source, Store, THREAD, Value, Values};
 use crate::dataflow::{reads, writes};
+use crate::formulas::has_implicit_operands;
 use crate::referent;
 use crate::side::Side;
 
@@ -27,6 +28,7 @@ const LITERAL_LEN_MAX: u64 = 256;
 const ARGUMENTS: [usize; 6] = [7, 6, 2, 1, 8, 9];
 const PRESERVED: [usize; 7] = [3, 4, 5, 12, 13, 14, 15];
 const RAX: usize = 0;
+const RDX: usize = 2;
 const XMM0: usize = 16;
 const FLAGS: usize = 32;
 
@@ -301,6 +303,10 @@ impl Tracer<'_, '_, '_> {
                 value = self.union(value, read);
             }
         }
+        if has_implicit_operands(instruction) {
+            value = self.union(value, registers[RAX]);
+            (registers[RAX], registers[RDX]) = (value, value);
+        }
         let is_twice = instruction.op0_register() != Register::None
             && instruction.op0_register() == instruction.op1_register();
         if is_twice && matches!(mnemonic, Mnemonic::Xor | Mnemonic::Pxor | Mnemonic::Xorps | Mnemonic::Test) {
@@ -415,7 +421,16 @@ impl Tracer<'_, '_, '_> {
             Source::Content(_) | Source::InArgument(_) | Source::InResult(_) => Some(*source),
             Source::Number(_) | Source::Literal(_) | Source::Slot(_) => None,
         };
-        self.sets[base as usize].iter().filter_map(content).collect()
+        let mut sources: Value = self.sets[base as usize].iter().filter_map(content).collect();
+        // An entry of a static table also depends on the result that selects it.
+        if let Some(index) = number_of(instruction.memory_index()) {
+            let both = self.union(base, registers[index]);
+            let parts = &self.sets[both as usize];
+            if parts.iter().any(|source| matches!(source, Source::Address(_) | Source::Literal(_))) {
+                sources.extend(parts.iter().filter(|source| matches!(source, Source::Result(_))));
+            }
+        }
+        sources
     }
 
     /// The base and the offset of a memory operand outside the frame.

@@ -3,18 +3,21 @@
 use std::collections::BTreeSet;
 
 use iced_x86::Mnemonic;
+use suture_diff::formulas::has_implicit_operands;
 
 use super::{Change, Context, Search};
 use crate::analysis::body::{Body, Origin};
-use crate::analysis::reach;
+use crate::analysis::{Analysis, reach};
 use crate::arch::{Action, Operation, PASSED, Place};
+use crate::link_map::Id;
 use crate::names;
 
 /// How many comparisons, sums and logical operations may lie between a number and its variable.
 const OPERATIONS_MAX: usize = 3;
 const MAKE_TEXTS: [&str; 5] =
     ["strconv.", "internal/strconv.", "strings.", "fmt.Sprint", "runtime.concatstring"];
-const FILL_BUFFERS: [&str; 3] = [".Read", ".ReadFull", ".ReadAtLeast"];
+const FILL_BUFFERS: [(&str, Place); 3] =
+    [(".Read", PASSED[1]), (".ReadFull", PASSED[2]), (".ReadAtLeast", PASSED[2])];
 
 /// The step that makes a value, and one that finds it in a place.
 type Use = (usize, (usize, Place));
@@ -43,6 +46,15 @@ impl Search<'_, '_> {
         let Some(origin) = origin.filter(|_| self.counts_in_loop(context, used.0)) else { return false };
         let (analysis, function) = (self.analysis, context.function);
         let body = &analysis.body(function);
+        // A total has been judged with the value that went into it.
+        let maker = &body.steps[origin];
+        if maker.reads.len() > 1
+            && (adds(maker) || is_logical(maker))
+            && !has_implicit_operands(&maker.instruction)
+            && analysis.serving(function).contains(&origin)
+        {
+            return false;
+        }
         // Doubtful values include every register that a call clobbers, so only output parameters and texts count.
         let is_text = || {
             MAKE_TEXTS.iter().any(|start| body.callee(origin).starts_with(start))
@@ -56,6 +68,9 @@ impl Search<'_, '_> {
                 .chain([place])
                 .any(|place| analysis.is_carried(function, origin, (at, place)))
         };
+        if context.is_certain && self.decides_on_state(context, origin, used) {
+            return true;
+        }
         if !context.is_plain {
             return is_carried(&(origin, used));
         }
@@ -63,17 +78,18 @@ impl Search<'_, '_> {
         if !serving.contains(&origin) || derived(body, (origin, used), is_logical).iter().any(is_carried) {
             return true;
         }
-        // A total that the loop only adds to is a statistic, and one that a read gets is a position in its buffer.
+        // A total that the loop only adds to is a statistic, and one in the address of a buffer is a position.
         let totals = derived(body, (origin, used), |step| is_logical(step) || adds(step));
         let users = || totals.iter().filter(|(from, _)| *from != origin).map(|(_, (at, _))| *at);
-        let is_read = |at| {
-            let methods = body.is_indirect(at).then(|| analysis.callees((function, at)));
-            let names = methods.into_iter().flatten().map(|id| analysis.name(id));
-            names.chain([body.callee(at)]).any(|name| FILL_BUFFERS.iter().any(|end| name.ends_with(end)))
+        let is_position = || {
+            totals
+                .iter()
+                .flat_map(|total| derived(body, *total, adds))
+                .any(|(_, used)| analysis.fills_buffer(function, used))
         };
         totals.iter().any(is_carried)
             && users().any(|at| serving.contains(&at) && !adds(&body.steps[at]))
-            && !users().any(is_read)
+            && !is_position()
     }
 
     /// Whether a step stores the value in an object that the function has made before its loop.
@@ -114,6 +130,92 @@ impl Search<'_, '_> {
     }
 }
 
+impl Analysis<'_, '_> {
+    /// Whether a serving loop sets a variable at `origin` that is older than the loop, and a step finds it in a place.
+    fn is_carried(&self, function: Id, origin: usize, (at, place): (usize, Place)) -> bool {
+        let (body, serving) = (self.body(function), self.serving(function));
+        let needs = |earlier: usize, later: usize| {
+            !reach([0], usize::MAX, |step| body.next[step].iter().copied().filter(|to| *to != earlier))
+                .contains(&later)
+        };
+        if !serving.contains(&origin) || !serving.contains(&at) {
+            return false;
+        }
+
+        let firsts = body.origins(at, place);
+        // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
+        let is_earlier = || at == origin || firsts.len() > 1 && body.outlives_next_run(origin, (at, place));
+        if needs(origin, at) && !is_earlier() {
+            return false;
+        }
+        firsts.iter().any(|&(first, _)| {
+            let [after, before]: [BTreeSet<_>; 2] = [&body.next, &body.previous].map(|edges| {
+                let next = |step: usize| edges[step].iter().copied().filter(|to| Some(*to) != first);
+                reach(next(origin), usize::MAX, next).into_iter().collect()
+            });
+            // Another branch of the same round doesn't lie on every path to the origin.
+            let is_older = || first.is_none_or(|first| needs(first, origin));
+            let round = &after & &before;
+            round.contains(&origin)
+                && round.contains(&at)
+                && is_older()
+                && !self.find_serving(function, vec![round]).is_empty()
+        }) && (is_earlier() || !self.is_renewed(function, origin, at))
+    }
+
+    /// Whether a loop that has once run `origin` always runs it before a step, because a fixed mode decides that.
+    fn is_renewed(&self, function: Id, origin: usize, at: usize) -> bool {
+        let (body, serving) = (self.body(function), self.serving(function));
+        let reached = |is_open: &dyn Fn(usize, usize) -> bool| {
+            reach([0], usize::MAX, |step| {
+                body.next[step].iter().copied().filter(move |to| is_open(step, *to))
+            })
+        };
+        // The size of an object is unknown, so each slot above its address may be a member.
+        let is_lent = |(made, place): Origin| {
+            body.places(made, place).any(|place| {
+                let Place::Slot(slot) = place else { return false };
+                let mut starts = body.steps.iter().filter_map(|step| step.address);
+                starts.any(|start| start <= slot && body.is_argument(start) == body.is_argument(slot))
+            })
+        };
+        let is_fixed = |test, place| match body.origins(test, place)[..] {
+            [value @ (made, Place::Register(_))] => {
+                made.is_none_or(|at| !serving.contains(&at)) && !is_lent(value)
+            }
+            _ => false,
+        };
+        let tests_mode = |test: usize| {
+            let step = &body.steps[test];
+            step.action == Action::Compare
+                && step.pointer.is_none()
+                && body.target(test).is_none()
+                && step.reads.iter().all(|place| is_fixed(test, *place))
+        };
+        serving.iter().any(|&branch| {
+            let [one, other] = body.next[branch][..] else { return false };
+            let decides = |(taken, left)| {
+                !reached(&|from, to| (from, to) != (branch, taken)).contains(&origin)
+                    && !reached(&|from, to| (from, to) != (branch, left) && to != origin).contains(&at)
+            };
+            body.origins(branch, Place::Flags).iter().all(|(test, _)| test.is_some_and(tests_mode))
+                && [(one, other), (other, one)].into_iter().any(decides)
+        })
+    }
+
+    /// Whether a step reads input into the buffer whose address it finds in a place.
+    pub(super) fn fills_buffer(&self, function: Id, (at, place): (usize, Place)) -> bool {
+        let body = self.body(function);
+        let methods = body.is_indirect(at).then(|| self.callees((function, at)));
+        methods
+            .into_iter()
+            .flatten()
+            .map(|id| self.name(id))
+            .chain([body.callee(at)])
+            .any(|name| FILL_BUFFERS.iter().any(|(end, buffer)| place == *buffer && name.ends_with(end)))
+    }
+}
+
 /// A use, and those of the values that some operations make of it.
 fn derived(body: &Body<'_>, first: Use, keeps: fn(&Operation) -> bool) -> BTreeSet<Use> {
     reach([first], OPERATIONS_MAX, |(_, (at, _)): Use| {
@@ -128,7 +230,7 @@ fn is_logical(step: &Operation) -> bool {
         || matches!(step.instruction.mnemonic(), Mnemonic::And | Mnemonic::Or)
 }
 
-fn adds(step: &Operation) -> bool {
+pub(super) fn adds(step: &Operation) -> bool {
     matches!(
         step.instruction.mnemonic(),
         Mnemonic::Add
@@ -136,6 +238,8 @@ fn adds(step: &Operation) -> bool {
             | Mnemonic::Lea
             | Mnemonic::Xor
             | Mnemonic::Neg
+            | Mnemonic::Inc
+            | Mnemonic::Dec
             | Mnemonic::Imul
             | Mnemonic::Addsd
             | Mnemonic::Subsd

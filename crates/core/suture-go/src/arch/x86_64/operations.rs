@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
+use suture_diff::formulas::has_implicit_operands;
 
 use super::blocks::Block;
 use super::{branch, instructions};
@@ -94,6 +95,11 @@ impl Place {
 }
 
 impl Operation {
+    /// The index of the element that it loads.
+    pub(crate) fn index(&self) -> Option<Place> {
+        (self.action == Action::Load).then(|| place(self.instruction.memory_index()))?
+    }
+
     /// The places to which a copy moves the value in one place.
     pub(crate) fn copies_of(&self, from: Place) -> impl Iterator<Item = Place> {
         let word = self.shift.map(|shift| from.shifted(shift).word());
@@ -218,6 +224,10 @@ fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) ->
         }
         reads.extend(places.into_iter().flatten().filter(|_| is_read));
         writes.extend(places.into_iter().flatten().filter(|_| is_written));
+    }
+    if has_implicit_operands(instruction) {
+        reads.push(Place::Register(Register::RAX));
+        writes.extend([Register::RAX, Register::RDX].map(Place::Register));
     }
     let is_nil_check = mnemonic == Test && pointer.is_some() && number == 0;
     action = match (flow, mnemonic) {

@@ -1,0 +1,128 @@
+//! Finds the flags and counters that a serving loop sets after it has tested a value.
+
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashSet;
+use suture_change::control::Iteration;
+
+use super::rounds::adds;
+use super::{Context, Search};
+use crate::analysis::body::Body;
+use crate::arch::{Action, PASSED, Place};
+use crate::link_map::Id;
+
+impl Search<'_, '_> {
+    /// Whether a later request can tell which way the branches have gone that depend on a use of `origin`.
+    pub(super) fn decides_on_state(&self, context: &Context, origin: usize, used: (usize, Place)) -> bool {
+        let (analysis, function) = (self.analysis, context.function);
+        let (body, serving) = (analysis.body(function), analysis.serving(function));
+        // The members of a message or another object needn't differ.
+        if !context.is_plain && body.steps[used.0].action != Action::Compare {
+            return false;
+        }
+        let iteration = Iteration::new(&body.next, 0, origin);
+        let calls = body.calls().filter(|at| serving.contains(at) && iteration.starts.contains(at));
+        let mut waits: Vec<_> = calls.filter(|at| analysis.waits(function, &[*at])).collect();
+        if waits.is_empty() {
+            waits.push(origin);
+        }
+        let is_stored = |&at: &usize| {
+            let step = &body.steps[at];
+            let object = step.pointer.filter(|_| matches!(step.action, Action::Store | Action::Update));
+            let map = body.callee(at).starts_with("runtime.mapassign").then_some(PASSED[1]);
+            object.map(|(base, _)| base).or(map).is_some_and(|place| {
+                self.is_stored_in_loop(context, at, place)
+                    || context.is_plain && body.origins(at, place).iter().all(|(made, _)| made.is_none())
+            })
+        };
+        let (mut branches, mut tested, mut seen) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        self.is_used_later(function, used, &waits, &mut branches);
+        while let Some(branch) = branches.pop() {
+            if !tested.insert(branch) {
+                continue;
+            }
+            let steps = iteration.controlled_by(branch);
+            if steps.iter().any(is_stored)
+                || assigned(&body, branch, &steps, &serving).into_iter().any(|start| {
+                    seen.insert(start) && self.is_used_later(function, start, &waits, &mut branches)
+                })
+            {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Whether the value that a step finds in a place is more than a statistic or a position after the next wait.
+    /// Adds the branches that test it before then.
+    fn is_used_later(
+        &self,
+        function: Id,
+        start: (usize, Place),
+        waits: &[usize],
+        branches: &mut Vec<usize>,
+    ) -> bool {
+        let (body, serving) = (self.analysis.body(function), self.analysis.serving(function));
+        let (mut open, mut seen, mut is_used) = (vec![(start, false)], FxHashSet::default(), false);
+        while let Some(state @ ((at, place), is_later)) = open.pop() {
+            if !serving.contains(&at) || !seen.insert(state) {
+                continue;
+            }
+            let step = &body.steps[at];
+            let is_read = step.reads.contains(&place)
+                || step.pointer.is_some_and(|(base, _)| base == place)
+                || body.is_indirect(at) && PASSED.contains(&place)
+                || step.reads.iter().any(|argument| body.lent(at, *argument).any(|slot| slot == place));
+            let mut places = Vec::from_iter((!body.overwrites(at, place)).then_some(place));
+            match step.action {
+                _ if !is_read => {}
+                Action::Copy => places.extend(step.copies_of(place)),
+                Action::Call if self.analysis.fills_buffer(function, (at, place)) => return false,
+                _ => {
+                    // A conditional move only passes its operands on.
+                    let passes = adds(step) || place != Place::Flags && step.reads.contains(&Place::Flags);
+                    is_used |= is_later && !passes;
+                    branches.extend((!is_later && body.next[at].len() > 1).then_some(at));
+                    places.extend(&step.writes);
+                }
+            }
+            for place in places {
+                open.extend(body.next[at].iter().map(|to| ((*to, place), is_later || waits.contains(&at))));
+            }
+        }
+        is_used
+    }
+}
+
+/// The steps that follow those which a branch controls, each with a place whose value depends on the path.
+fn assigned(
+    body: &Body<'_>,
+    branch: usize,
+    steps: &BTreeSet<usize>,
+    serving: &BTreeSet<usize>,
+) -> Vec<(usize, Place)> {
+    let edges = steps.iter().chain([&branch]).flat_map(|from| body.next[*from].iter().map(|to| (*from, *to)));
+    let exits: Vec<_> = edges.filter(|(_, to)| !steps.contains(to) && serving.contains(to)).collect();
+    let origins_after = |at: usize, place: Place| -> BTreeSet<_> {
+        match body.steps[at].action {
+            _ if !body.overwrites(at, place) => body.origins(at, place).into_iter().collect(),
+            Action::Copy => {
+                body.steps[at].sources_of(place).flat_map(|from| body.origins(at, from)).collect()
+            }
+            _ => [(Some(at), place)].into(),
+        }
+    };
+    let mut found = Vec::new();
+    for &place in steps.iter().flat_map(|at| &body.steps[*at].writes).collect::<BTreeSet<_>>() {
+        // A register that is merely reloaded after a call has the same origins on each path.
+        let all: Vec<_> = exits.iter().map(|(from, to)| (*to, origins_after(*from, place))).collect();
+        for (to, origins) in &all {
+            if origins.iter().any(|(made, _)| made.is_some_and(|at| steps.contains(&at)))
+                || all.iter().any(|other| other.0 == *to && other.1 != *origins)
+            {
+                found.push((*to, place));
+            }
+        }
+    }
+    found
+}
