@@ -14,7 +14,7 @@ use suture_delta::go::{GoModule, GoRuntime};
 use suture_delta::model::Range;
 
 use crate::image::Record;
-use crate::memory::{Memory, MemoryError, Paged};
+use crate::memory::{Memory, MemoryError};
 use crate::outcome::Refusal;
 use crate::switch::{Direction, Write};
 pub use goroutines::{Found, OldFrames, Roster};
@@ -62,6 +62,19 @@ impl GoSwitch {
     pub fn roster(&self, memory: &dyn Memory) -> Option<Roster> {
         let is_needed = self.module.is_preemptible && self.direction == Direction::On;
         is_needed.then(|| Roster::read(&Runtime::new(&self.module.runtime, self.bias, memory)).ok())?
+    }
+
+    /// Reads what [`before_switch`] will probably read. The process may run, so only the addresses are of use.
+    pub fn survey(&self, roster: Option<&Roster>, memory: &dyn Memory) {
+        if self.direction == Direction::On {
+            let runtime = Runtime::new(&self.module.runtime, self.bias, memory);
+            _ = runtime.thread_stacks(runtime.layout.thread.signals);
+            _ = runtime.in_plugins(&self.module);
+            if let Some(roster) = roster {
+                roster.survey(&runtime);
+            }
+            _ = register::writes(&runtime, &self.module);
+        }
     }
 
     /// Whether the runtime knows all of the patch. That is never undone, so the process may run.
@@ -164,21 +177,20 @@ impl<'r> Runtime<'r> {
 
 /// The writes that a stopped process needs before patches are switched, or why it has to run on first.
 ///
-/// No thread is in `forbidden`. `roster` was read before the stop.
+/// No thread is in `forbidden`. `roster` was read before the stop. `paged` is the same memory, for small reads that lie close together.
 pub fn before_switch(
     switches: &[GoSwitch],
     forbidden: &[(Range, String)],
     threads: &[Thread],
     roster: Option<&Roster>,
     memory: &dyn Memory,
+    paged: &dyn Memory,
 ) -> Result<Vec<Write>, Refusal> {
-    let (mut writes, paged) = (Vec::new(), Paged::new(memory));
+    let mut writes = Vec::new();
     let stack_pointers: &[u64] = &threads.iter().map(|thread| thread.rsp).collect::<Vec<_>>();
     for GoSwitch { module, bias, direction } in switches {
-        let (runtime, awaited) = (
-            Runtime::new(&module.runtime, *bias, &paged),
-            module.awaited_before(*direction == Direction::On),
-        );
+        let (runtime, awaited) =
+            (Runtime::new(&module.runtime, *bias, paged), module.awaited_before(*direction == Direction::On));
         if *direction == Direction::Off && awaited.is_empty() {
             continue;
         }

@@ -1,6 +1,7 @@
 //! Executes the effects of an operation on the target process.
 
 mod go_hooks;
+mod prefetch;
 mod writes;
 
 use std::collections::VecDeque;
@@ -31,6 +32,7 @@ use crate::sys::{CpuLatencyGuard, Readiness};
 use crate::target::TargetProcess;
 use crate::writer::{self, Writer};
 use crate::{access, deadline, pages, proc, seccomp_check};
+use prefetch::Prefetch;
 use writes::{prefault, write};
 
 /// The executor of one operation.
@@ -205,18 +207,26 @@ impl<'p, 'j> Executor<'p, 'j> {
         let (stop_all, awaited) = (self.stop_all, self.backoff.take_awaited());
         if let Some(switches) = &commit.go {
             let roster = switches.iter().find_map(|switch| switch.roster(&target.memory));
+            let prefetch = Prefetch::record(&target.memory, |memory| {
+                for switch in switches {
+                    switch.survey(roster.as_ref(), memory);
+                }
+            });
             let threads = StoppedThreads::default();
             let checker = || -> Box<dyn StackCheck> {
                 Box::new(ThreadChecker { forbidden: &commit.forbidden, threads: &threads })
             };
             let action = |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| {
-                let first = go::before_switch(
-                    switches,
-                    &commit.forbidden,
-                    &threads.all(),
-                    roster.as_ref(),
-                    &target.memory,
-                );
+                let first = prefetch.read(|memory, paged| {
+                    go::before_switch(
+                        switches,
+                        &commit.forbidden,
+                        &threads.all(),
+                        roster.as_ref(),
+                        memory,
+                        paged,
+                    )
+                });
                 write(target, writer, commit, &first.map_err(StopError::Refused)?, all_stopped)
             };
             let memory = &target.memory;

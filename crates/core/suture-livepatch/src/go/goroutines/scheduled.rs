@@ -37,6 +37,11 @@ impl Roster {
         Ok(Self { array: head[0], addresses })
     }
 
+    /// Reads the scheduler's queues and threads.
+    pub(in crate::go) fn survey(&self, runtime: &Runtime<'_>) {
+        find(runtime, self, &[]);
+    }
+
     /// Those that have come since, ascending. `None` if the list has moved, perhaps while it was read.
     fn later(&self, runtime: &Runtime<'_>) -> Option<Vec<u64>> {
         let head = runtime
@@ -64,10 +69,12 @@ pub(super) fn find(runtime: &Runtime<'_>, roster: &Roster, threads: &[Thread]) -
     }
     threads.iter().flat_map(|thread| thread.others).try_for_each(|word| search.follow(word))?;
     let first = runtime.word(runtime.at(runtime.layout.threads), 0).ok()?;
+    // A survey knows no stack pointers, and still has to visit each thread.
+    let mut is_complete = true;
     for thread in runtime.list(first, runtime.layout.thread.next).ok()? {
-        search.thread(thread, threads)?;
+        is_complete &= search.thread(thread, threads).is_some();
     }
-    Some(search.found.into_values().flatten().collect())
+    is_complete.then(|| search.found.into_values().flatten().collect())
 }
 
 struct Search<'s> {
@@ -82,7 +89,7 @@ impl Search<'_> {
     fn is_goroutine(&self, word: u64) -> bool {
         self.all
             .iter()
-            .any(|all| all.first().is_some_and(|first| *first <= word) && all.binary_search(&word).is_ok())
+            .any(|all| (all.first()..=all.last()).contains(&Some(&word)) && all.binary_search(&word).is_ok())
     }
 
     fn is_ready(&self, word: u64) -> bool {
