@@ -13,6 +13,7 @@ use suture_delta::model::Range;
 use suture_livepatch::go::{self, Runtime};
 use suture_livepatch::image::{PatchImage, Record};
 use suture_livepatch::install::Installation;
+use suture_livepatch::memory::Memory;
 use suture_livepatch::operation::{Call, Commit, Input};
 use suture_livepatch::outcome::{Fault, Refusal};
 use suture_livepatch::stack_check::{self, Forbidden, Verdict};
@@ -207,13 +208,16 @@ impl<'p, 'j> Executor<'p, 'j> {
         let (stop_all, awaited) = (self.stop_all, self.backoff.take_awaited());
         if let Some(switches) = &commit.go {
             let roster = switches.iter().find_map(|switch| switch.roster(&target.memory));
-            let prefetch = Prefetch::record(&target.memory, |memory| {
+            let survey = |memory: &dyn Memory| {
                 for switch in switches {
                     switch.survey(roster.as_ref(), memory);
                 }
-            });
+            };
+            let prefetch = Prefetch::record(&target.memory, survey);
             let threads = StoppedThreads::default();
             let checker = || -> Box<dyn StackCheck> {
+                // The tracer thread's heap and caches are then warm when the stop begins.
+                prefetch.read(|memory, _| survey(memory));
                 Box::new(ThreadChecker { forbidden: &commit.forbidden, threads: &threads })
             };
             let action = |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| {

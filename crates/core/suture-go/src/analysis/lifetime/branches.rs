@@ -21,11 +21,13 @@ impl Search<'_, '_> {
             return false;
         }
         let iteration = Iteration::new(&body.next, 0, origin);
-        let calls = body.calls().filter(|at| serving.contains(at) && iteration.starts.contains(at));
-        let mut waits: Vec<_> = calls.filter(|at| analysis.waits(function, &[*at])).collect();
-        if waits.is_empty() {
-            waits.push(origin);
-        }
+        // Other waits belong to the same request, unless the loop reads the next one at its end.
+        let waits = [&iteration.starts, &*serving].into_iter().find_map(|steps| {
+            let calls = body.calls().filter(|at| serving.contains(at) && steps.contains(at));
+            Some(calls.filter(|at| analysis.waits(function, &[*at])).collect::<Vec<_>>())
+                .filter(|all| !all.is_empty())
+        });
+        let waits = waits.unwrap_or_else(|| vec![origin]);
         let is_stored = |&at: &usize| {
             let step = &body.steps[at];
             let object = step.pointer.filter(|_| matches!(step.action, Action::Store | Action::Update));
