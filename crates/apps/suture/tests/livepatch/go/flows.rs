@@ -642,13 +642,21 @@ func divide(lines *bufio.Scanner, isNew bool, parts int) {
 		if n > 9 { share = staleShare(n) % parts }
 	}
 }
+func freshFrames(n int) []int { return make([]int, n&«15|7») }
+func unframe(lines *bufio.Scanner) {
+	isFramed, frames := len(os.Args) > 1, []int{1}
+	for last := 0; lines.Scan(); println(last) {
+		if isFramed { if frames = freshFrames(len(lines.Text())); frames == nil { continue } }
+		for range frames { last = len(lines.Text()) }
+	}
+}
 func parse(input []byte) {
 	for end := 0; ; end -= freshPosition(end) {
 		n, err := os.Stdin.Read(input[end:])
 		if end += n; err != nil { return }
 	}
 }
-func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()); relay(lines, true, true, true); choose(lines, 1); divide(lines, true, 2) } }
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { serve(lines); parse(lines.Bytes()); relay(lines, true, true, true); choose(lines, 1); unframe(lines); divide(lines, true, 2) } }
 "#;
 
 #[test]

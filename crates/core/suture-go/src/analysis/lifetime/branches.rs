@@ -16,8 +16,10 @@ impl Search<'_, '_> {
     pub(super) fn decides_on_state(&self, context: &Context, origin: usize, used: (usize, Place)) -> bool {
         let (analysis, function) = (self.analysis, context.function);
         let (body, serving) = (analysis.body(function), analysis.serving(function));
-        // The members of a message or another object needn't differ.
-        if !context.is_plain && body.steps[used.0].action != Action::Compare {
+        // For an object, only a test of its content counts. Whether a parser has returned any, or how many, is its position.
+        let test = &body.steps[used.0];
+        if !context.is_plain && (test.action != Action::Compare || test.number == 0 && test.pointer.is_none())
+        {
             return false;
         }
         let iteration = Iteration::new(&body.next, 0, origin);

@@ -171,11 +171,20 @@ impl Analysis<'_, '_> {
                 body.next[step].iter().copied().filter(move |to| is_open(step, *to))
             })
         };
+        // Neither the frame pointer nor the buffer of a conversion is an object.
+        let is_object = |&(at, step): &(usize, &Operation)| {
+            let converts = |(user, _)| {
+                body.callee(user).strip_prefix("runtime.").is_some_and(|name| name.contains("string"))
+            };
+            step.address.is_some()
+                && step.writes.iter().any(|place| !body.uses(Some(at), *place).into_iter().any(converts))
+        };
         // The size of an object is unknown, so each slot above its address may be a member.
         let is_lent = |(made, place): Origin| {
             body.places(made, place).any(|place| {
                 let Place::Slot(slot) = place else { return false };
-                let mut starts = body.steps.iter().filter_map(|step| step.address);
+                let mut starts =
+                    body.steps.iter().enumerate().filter(is_object).filter_map(|(_, step)| step.address);
                 starts.any(|start| start <= slot && body.is_argument(start) == body.is_argument(slot))
             })
         };
