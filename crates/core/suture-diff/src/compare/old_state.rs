@@ -26,6 +26,7 @@ mod members;
 mod methods;
 mod outputs;
 mod phases;
+mod predicates;
 mod program;
 mod recomputed;
 mod repairs;

@@ -416,6 +416,9 @@ fn describe_call(program: &Program<'_, '_>, callee: Option<Id>, step: &mut Opera
             .extend(name.ends_with(|last: char| last.is_ascii_digit()).then_some(arch::BARRIER_BUFFER));
     } else if name.starts_with("runtime.") && is_any(&["panic", "goPanic", "gopanic", "morestack"]) {
         (step.action, step.falls_through) = (Action::Compute, is_any(&["morestack"]));
+    } else if let "runtime.memequal" | "runtime.cmpstring" = name {
+        // Assembly has no signature.
+        (step.reads, step.writes) = (PASSED[..if is_any(&["cmp"]) { 4 } else { 3 }].into(), vec![PASSED[0]]);
     } else {
         [step.reads, step.writes] =
             [false, true].map(|is_result| passing::places(program, callee, is_result));

@@ -308,7 +308,7 @@ fn role(
     }
 }
 
-/// The truth values and numbers that only the old version returns.
+/// The truth values, numbers and selected texts or objects that only the old version returns.
 fn results<'e, 'd>(
     edits: &Edits<'_, '_>,
     edit: &'e Edit<'d>,
@@ -320,7 +320,23 @@ fn results<'e, 'd>(
         let after: Vec<_> = same.map(|is| formulas[1].held(is.at, register)).collect();
         formulas[0].held(was.at, register).is_lost(&after)
     };
-    edit.outputs[0].iter().filter(|was| is_plain(&edits.sides[0], edit.ids[0], was)).filter(is_lost).collect()
+    let (old, function) = (&edits.sides[0], edit.ids[0]);
+    let body = old.body(function);
+    let selects = |at: usize| match body.steps[at].action {
+        Action::Load => true,
+        Action::Call => body.callee(at).contains("strconv."),
+        _ => body.steps[at].reads.is_empty() && body.target(at).is_some(),
+    };
+    let is_selected = |was: &Output<'_>| {
+        let Sink::Result(place) = was.sink else { return false };
+        !names::is_standard(old.name(function))
+            && body.origins(was.at, place).iter().all(|(made, _)| made.is_some_and(selects))
+    };
+    edit.outputs[0]
+        .iter()
+        .filter(|was| is_plain(old, function, was) || is_selected(was))
+        .filter(is_lost)
+        .collect()
 }
 
 /// The variables and the parameters with a field that only the new version sets.

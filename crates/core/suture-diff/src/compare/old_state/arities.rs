@@ -4,11 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{FlowControl, InstructionInfoFactory, Register};
+use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Register};
 
 use super::graph::{Graph, Site};
 use super::outputs::Version;
 use crate::dataflow::{reads, writes};
+use crate::formulas::has_implicit_operands;
 
 pub(super) const ARGUMENTS: [Register; 6] =
     [Register::RDI, Register::RSI, Register::RDX, Register::RCX, Register::R8, Register::R9];
@@ -49,6 +50,18 @@ impl Arities {
     pub(super) fn at(&self, call: Site) -> usize {
         self.names.get(&call).map_or(0, |name| self.counts[name])
     }
+}
+
+/// Whether the instructions after a call take the second word of its result.
+pub(super) fn returns_pair(graph: &Graph<'_>, call: Site) -> bool {
+    let goes_on =
+        |one: &&Instruction| matches!(one.flow_control(), FlowControl::Next | FlowControl::ConditionalBranch);
+    let is_second = |register: Register| register.full_register() == Register::RDX;
+    let mut after = graph.code[call + 1..].iter().take_while(goes_on);
+    let first = after.find(|one| {
+        is_second(one.op0_register()) || is_second(one.op1_register()) || has_implicit_operands(one)
+    });
+    first.is_some_and(|one| is_second(one.op1_register()) && !is_second(one.op0_register()))
 }
 
 /// The registers that the instructions before a call set, and that none of them reads afterwards.

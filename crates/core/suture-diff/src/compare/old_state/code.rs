@@ -200,8 +200,12 @@ impl Code for Function<'_, '_> {
         if let [Source::Frame(start)] = call.arguments[0][..]
             && library::constructs(program.callee(function, at))
         {
+            // Small objects are copied word by word.
+            let is_pair = ["basic_string_view", "St4pair", "St4span"]
+                .iter()
+                .any(|kind| program.callee(function, at).contains(kind));
             return vec![Output {
-                slots: start..start.saturating_add(1),
+                slots: start..start.saturating_add(if is_pair { 16 } else { 1 }),
                 is_result: true,
                 is_described: true,
             }];

@@ -8,6 +8,10 @@ fn is_listed(list: &str, name: &str) -> bool {
     list.as_bytes().split(|byte| *byte == b' ').any(|listed| listed == name.as_bytes())
 }
 
+fn arity(lists: &[(&str, usize)], name: &str) -> Option<usize> {
+    lists.iter().find(|(names, _)| is_listed(names, name)).map(|(_, arity)| *arity)
+}
+
 fn has_any(parts: &[&str], name: &str) -> bool {
     parts.iter().any(|part| name.contains(part))
 }
@@ -91,6 +95,38 @@ pub(super) fn copies(name: &str) -> bool {
     is_listed("memcpy memmove memset strcpy strncpy stpcpy strlcpy strcat sprintf snprintf", name)
 }
 
+/// How many of its first arguments decide on its result, if it compares, searches or converts them.
+pub(super) fn inspects(name: &str) -> Option<usize> {
+    const ARITIES: [(&str, usize); 3] = [
+        (
+            "strlen atoi atol atoll strtol strtoll strtoul strtoull strdup basename tolower toupper abs labs htons htonl ntohs ntohl \
+             inet_addr getenv getpwnam getpwuid getgrnam access",
+            1,
+        ),
+        (
+            "strcmp strcasecmp strcoll strverscmp strnlen strchr strrchr strstr strcasestr strpbrk strspn strcspn fnmatch regexec \
+             sscanf bsearch crypt",
+            2,
+        ),
+        (
+            "strncmp strncasecmp memcmp bcmp memchr memrchr memmem CRYPTO_memcmp sodium_memcmp timingsafe_bcmp",
+            3,
+        ),
+    ];
+    if name.starts_with("_ZSteq") || name.starts_with("_ZStne") {
+        Some(if name.contains("string_view") { 4 } else { 2 })
+    } else if name.starts_with("_ZNKSt") {
+        Some(
+            1 + usize::from(has_any(
+                &["7compareE", "find", "5countE", "8containsE", "_withE", "2atE", "EixE"],
+                name,
+            )),
+        )
+    } else {
+        arity(&ARITIES, name)
+    }
+}
+
 /// Whether it fills the memory at its first argument with zeros.
 pub(super) fn wipes(name: &str) -> bool {
     is_listed("bzero explicit_bzero OPENSSL_cleanse sodium_memzero", name)
@@ -156,8 +192,8 @@ pub(super) fn configures(name: &str) -> Option<usize> {
         ("signal sysv_signal setenv setreuid setregid initgroups chmod fchmod listen prctl", 2),
         ("setresuid setresgid setsockopt seccomp_rule_add SSL_CTX_ctrl", 3),
     ];
-    let listed = ARITIES.iter().find(|(names, _)| is_listed(names, name)).map(|(_, arity)| *arity);
-    listed.or_else(|| (name.starts_with("SSL_CTX_set_") || name == "SSL_CTX_clear_options").then_some(2))
+    arity(&ARITIES, name)
+        .or_else(|| (name.starts_with("SSL_CTX_set_") || name == "SSL_CTX_clear_options").then_some(2))
 }
 
 /// Whether it runs its second argument once for its first.

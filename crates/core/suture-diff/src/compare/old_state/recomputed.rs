@@ -17,7 +17,7 @@ use super::program::Program;
 use super::results::Change;
 use super::values::{Source, THREAD};
 use super::writes::{MEMBER_LEN, Object, Write, delegated_writes};
-use super::{async_main, library};
+use super::{async_main, formats, library};
 use crate::formulas::{Formula, Formulas, Members, Role, Store, changed_calls};
 use crate::names;
 use crate::side::EntityId;
@@ -55,13 +55,16 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
     replaced(change, all, &members, &mut formulas)
         .or_else(|| unset(change, all, &members, &mut formulas))
         .or_else(|| {
-            let [before, after] = [0, 1].map(|side| returned(versions[side], &mut formulas[side]));
-            before.iter().find(|was| was.is_lost(&after))?;
+            old.program.result_registers(old.function).iter().find(|register| {
+                let [before, after] =
+                    [0, 1].map(|side| returned(versions[side], &mut formulas[side], **register));
+                before.iter().any(|was| was.is_lost(&after))
+            })?;
             Search::for_default(phases).of_exit(old.function, Exit::Result, Product::Setting, 0)
         })
 }
 
-/// Those of a function, of its setters and of the callees at `calls`. [`super::copies`] compares printed texts.
+/// Those of a function, of its setters and of the callees at `calls`. [`super::copies`] compares the other parts of printed texts.
 fn stores<'a, 'd>(
     version: Version<'a, 'd>,
     formulas: &mut Formulas<Function<'a, 'd>>,
@@ -127,8 +130,14 @@ fn described(
     formulas: &mut Formulas<Function<'_, '_>>,
     at: Site,
 ) -> Vec<(Range<i64>, Formula, Role)> {
+    let (writer, site) = write.callees.last().copied().unwrap_or((version.function, write.site));
+    if prints(version, write) && write.is_lasting() {
+        let numbers = formats::numbers(Version { function: writer, ..version }, site).into_iter();
+        return numbers
+            .map(|register| (bytes.start..i64::MAX, formulas.held(at, register), Role::Content))
+            .collect();
+    }
     if write.changes_container() {
-        let (writer, site) = write.callees.last().copied().unwrap_or((version.function, write.site));
         let role =
             if library::removes(version.program.callee(writer, site)) { Role::Removal } else { Role::Value };
         return vec![(bytes, formulas.written(at), role)];
@@ -151,6 +160,11 @@ fn described(
         _ => Role::Value,
     };
     vec![(bytes, formulas.written(at), role)]
+}
+
+fn prints(version: Version<'_, '_>, write: &Write) -> bool {
+    let (writer, site) = write.callees.last().copied().unwrap_or((version.function, write.site));
+    version.program.callee(writer, site).contains("printf")
 }
 
 /// Whether a store marks a lock of Rust after the test for a panic. Its other conditions depend on the drops before it.
@@ -207,6 +221,17 @@ fn replaced(
                     Product::Setting,
                     0,
                 ),
+                // A text in the caller's buffer is an answer too.
+                Some(Holder::Unknown)
+                    if let (Sink::Argument(number), 0, true) = (sink, offset, prints(old, &store.detail)) =>
+                {
+                    Search::for_default(phases).of_exit(
+                        old.function,
+                        Exit::Argument(number, 0),
+                        Product::Setting,
+                        0,
+                    )
+                }
                 Some(Holder::Unknown) if may_be_error(old, sink, store.at) => behind(Search::new(phases)),
                 found => unless_returned(change, (sink, offset), found),
             }
@@ -231,6 +256,7 @@ fn unset(
     let mut added = members.added(formulas).into_iter().filter(|((object, ..), store)| {
         (object.0 != Sink::Allocation || is_looked_up(change.new, &store.detail))
             && !writes_lock(change.new, store.at, all)
+            && !prints(change.new, &store.detail)
     });
     added.find_map(|(member @ &(object, mut start, mut end, _), store)| {
         let is_stepped = store.detail.is_indexed
@@ -318,10 +344,11 @@ fn unless_returned(
     }
 }
 
-fn returned(version: Version<'_, '_>, formulas: &mut Formulas<Function<'_, '_>>) -> Vec<Formula> {
+fn returned(
+    version: Version<'_, '_>,
+    formulas: &mut Formulas<Function<'_, '_>>,
+    register: Register,
+) -> Vec<Formula> {
     let Version { program, function, .. } = version;
-    if !program.has_result(function) {
-        return Vec::new();
-    }
-    program.graph(function).exits.iter().map(|exit| formulas.returned(*exit, Register::RAX)).collect()
+    program.graph(function).exits.iter().map(|exit| formulas.returned(*exit, register)).collect()
 }

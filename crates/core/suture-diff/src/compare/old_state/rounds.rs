@@ -10,6 +10,7 @@ use suture_change::control::Iteration;
 use super::arities::ARGUMENTS;
 use super::graph::Site;
 use super::library;
+use super::predicates::inspects;
 use super::program::{Program, Wait};
 use super::values::Source;
 use crate::dataflow::{reads, writes};
@@ -137,10 +138,17 @@ struct Walk<'a, 'd> {
 impl Walk<'_, '_> {
     fn is_carried(&mut self, output: Option<(i64, i64)>) -> bool {
         let graph = self.program.graph(self.function);
-        let first = output.map_or(Location::Register(Register::RAX, 0), |(start, offset)| {
-            Location::Slot(start.wrapping_add(offset))
-        });
-        if self.is_used_later(self.origin, first, Some(output.map_or(0, |(_, offset)| offset))) {
+        let callee = self.program.local_callee(self.function, self.origin);
+        let registers = || callee.map_or(&[Register::RAX][..], |id| self.program.result_registers(id));
+        let is_used = match output {
+            Some((start, offset)) => {
+                self.is_used_later(self.origin, Location::Slot(start.wrapping_add(offset)), Some(offset))
+            }
+            None => registers()
+                .iter()
+                .any(|register| self.is_used_later(self.origin, Location::Register(*register, 0), Some(0))),
+        };
+        if is_used {
             return true;
         }
         let iteration = LazyCell::new({
@@ -214,7 +222,9 @@ impl Walk<'_, '_> {
                 }
                 uses_total |= !adds && self.may_take(site, location);
             }
-            if is_inside && is_used && !is_later && graph.next[site].len() > 1 {
+            // The test may reach the slot through a register.
+            let is_tested = || matches!(location, Location::Slot(slot) if self.program.values(self.function).tests.get(&site).is_some_and(|all| all.contains(&Source::Slot(slot))));
+            if is_inside && !is_later && graph.next[site].len() > 1 && (is_used || is_tested()) {
                 self.branches.push(site);
             }
             is_position |= is_wait && self.is_buffer(site, location);
@@ -251,6 +261,8 @@ impl Walk<'_, '_> {
         let callee = self.program.local_callee(self.function, site);
         callee
             .and_then(|id| self.program.argument_registers(id))
+            // Rust's standard library names its functions, but not their parameters.
+            .filter(|count| *count > 0 || !names::is_rust(self.program.callee(self.function, site)))
             .is_none_or(|count| ARGUMENTS.iter().take(count).any(|own| *own == register))
     }
 
@@ -259,18 +271,22 @@ impl Walk<'_, '_> {
         let graph = self.program.graph(self.function);
         if graph.calls.contains_key(&site) {
             return match location {
-                Location::Register(register, _) => (
-                    ARGUMENTS.contains(&register),
-                    Vec::from_iter(
-                        PRESERVED
-                            .contains(&register)
-                            .then_some(location)
-                            .or_else(|| self.result(site, register)),
-                    ),
-                ),
-                Location::Slot(slot) => {
-                    (false, [location].into_iter().chain(self.copy(site, slot)).collect())
+                Location::Register(register, _) => {
+                    (
+                        ARGUMENTS.contains(&register),
+                        Vec::from_iter(PRESERVED.contains(&register).then_some(location).or_else(|| {
+                            self.result(site, ARGUMENTS.iter().position(|own| *own == register)?)
+                        })),
+                    )
                 }
+                Location::Slot(slot) => (
+                    false,
+                    [location]
+                        .into_iter()
+                        .chain(self.copy(site, slot))
+                        .chain(self.verdict(site, slot))
+                        .collect(),
+                ),
                 Location::Flags => (false, Vec::new()),
             };
         }
@@ -341,18 +357,31 @@ impl Walk<'_, '_> {
     }
 
     /// Where a callee leaves a result that it makes of an argument.
-    fn result(&self, site: Site, argument: Register) -> Option<Location> {
+    fn result(&self, site: Site, number: usize) -> Option<Location> {
         let Self { program, function, .. } = *self;
-        let (number, callee) =
-            (ARGUMENTS.iter().position(|own| *own == argument)?, program.local_callee(function, site)?);
-        match program.values(function).calls.get(&site)?.arguments[0][..] {
-            [Source::Frame(slot)] if program.receiver(function, site) == 1 => {
-                (number < program.argument_registers(callee)?).then_some(Location::Slot(slot))
+        match (
+            program.local_callee(function, site),
+            &program.values(function).calls.get(&site)?.arguments[0][..],
+        ) {
+            (Some(callee), [Source::Frame(slot)]) if program.receiver(function, site) == 1 => {
+                (number < program.argument_registers(callee)?).then_some(Location::Slot(*slot))
             }
-            _ => (program.has_result(callee)
-                && program.values(callee).returned.contains(&Source::Argument(number)))
-            .then_some(Location::Register(Register::RAX, 0)),
+            _ => inspects(program, (function, site), number).then_some(Location::Register(Register::RAX, 0)),
         }
+    }
+
+    /// Where a callee leaves what it finds out about the text or object at a slot.
+    fn verdict(&self, site: Site, slot: i64) -> Option<Location> {
+        let values = self.program.values(self.function);
+        let is_lent = |value: &[Source]| matches!(value, [Source::Frame(start)] if (0..COPY_LEN).contains(&slot.wrapping_sub(*start)));
+        let number = values
+            .calls
+            .get(&site)
+            .filter(|_| site != self.origin)?
+            .arguments
+            .iter()
+            .position(|value| is_lent(value))?;
+        self.result(site, number).filter(|result| matches!(result, Location::Register(..)))
     }
 
     /// The slot to which a call of `memcpy` copies another.

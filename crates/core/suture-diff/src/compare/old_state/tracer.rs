@@ -276,6 +276,9 @@ impl Tracer<'_, '_, '_> {
                 }
                 registers[RAX] = self.set(vec![Source::Result(site)]);
                 registers[XMM0] = registers[RAX];
+                if super::arities::returns_pair(self.graph, site) {
+                    registers[Register::RDX.number()] = registers[RAX];
+                }
             }
             return;
         }

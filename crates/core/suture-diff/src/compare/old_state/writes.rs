@@ -218,7 +218,10 @@ fn descend(
     let mut followed = BTreeSet::new();
     for (&site, call) in &values.calls {
         let name = program.callee(function, site);
-        if library::wipes(name) || library::copies(name) || library::changes_container(name) {
+        let makes_result = library::constructs(name)
+            && call.arguments[0].contains(&Source::Argument(0))
+            && values.returned.contains(&Source::Argument(0));
+        if library::wipes(name) || library::copies(name) || library::changes_container(name) || makes_result {
             let (value, kind) = if library::wipes(name) {
                 (vec![Source::Number(0)], Kind::Other)
             } else if library::copies(name) {

@@ -8,18 +8,17 @@ use suture_change::control::Iteration;
 use super::rounds::adds;
 use super::{Context, Search};
 use crate::analysis::body::Body;
+use crate::analysis::passing;
 use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
+use crate::names;
 
 impl Search<'_, '_> {
     /// Whether a later request can tell which way the branches have gone that depend on a use of `origin`.
     pub(super) fn decides_on_state(&self, context: &Context, origin: usize, used: (usize, Place)) -> bool {
         let (analysis, function) = (self.analysis, context.function);
         let (body, serving) = (analysis.body(function), analysis.serving(function));
-        // For an object, only a test of its content counts. Whether a parser has returned any, or how many, is its position.
-        let test = &body.steps[used.0];
-        if !context.is_plain && (test.action != Action::Compare || test.number == 0 && test.pointer.is_none())
-        {
+        if !context.is_plain && self.is_position(function, origin, used.0) {
             return false;
         }
         let iteration = Iteration::new(&body.next, 0, origin);
@@ -55,6 +54,23 @@ impl Search<'_, '_> {
             }
         }
         false
+    }
+
+    /// Whether a step only goes through the slice that a call has returned. How many pieces a parser has found is its position.
+    fn is_position(&self, function: Id, origin: usize, at: usize) -> bool {
+        let (analysis, body) = (self.analysis, self.analysis.body(function));
+        let step = &body.steps[at];
+        let tests_content = match step.action {
+            Action::Compare => step.number != 0 || step.pointer.is_some(),
+            Action::Call => {
+                ["bytes", "slices", "regexp", "crypto/subtle"].contains(&names::package(body.callee(at)))
+                    || body.callee(at) == "runtime.memequal"
+            }
+            _ => false,
+        };
+        let maker = body.target(origin).filter(|id| analysis.is_function(*id)).unwrap_or(self.start);
+        !tests_content
+            && passing::typed(analysis.program, maker, true).iter().any(|(_, kind)| kind.starts_with("[]"))
     }
 
     /// Whether the value that a step finds in a place is more than a statistic or a position after the next wait.

@@ -7,7 +7,7 @@ use suture_diff::formulas::has_implicit_operands;
 
 use super::{Change, Context, Search};
 use crate::analysis::body::{Body, Origin};
-use crate::analysis::{Analysis, reach};
+use crate::analysis::{Analysis, passing, reach};
 use crate::arch::{Action, Operation, PASSED, Place};
 use crate::link_map::Id;
 use crate::names;
@@ -68,7 +68,9 @@ impl Search<'_, '_> {
                 .chain([place])
                 .any(|place| analysis.is_carried(function, origin, (at, place)))
         };
-        if context.is_certain && self.decides_on_state(context, origin, used) {
+        let returns_text =
+            || matches!(passing::typed(analysis.program, self.start, true)[..], [(_, "string"), ..]);
+        if (context.is_certain || returns_text()) && self.decides_on_state(context, origin, used) {
             return true;
         }
         if !context.is_plain {
