@@ -167,6 +167,10 @@ impl<'d> CallGraph<'d> {
 
     /// The function to which the code at `address` belongs.
     pub fn at(&self, address: u64) -> Option<u32> {
+        // Most constants in code are no such addresses.
+        if !(self.extents.first()?.0..self.extents.last()?.1).contains(&address) {
+            return None;
+        }
         let next = self.extents.partition_point(|(start, ..)| *start <= address);
         let (_, end, function) = self.extents.get(next.checked_sub(1)?)?;
         (address < *end).then_some(*function)

@@ -6,7 +6,7 @@
 mod loops;
 mod order;
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::loops::Loop;
@@ -82,8 +82,10 @@ pub struct Paths {
     entry: usize,
     exits: Vec<usize>,
     conditions: BTreeMap<Edge, Condition>,
-    /// How many edges have each condition.
-    counts: BTreeMap<Condition, usize>,
+    /// The edges that have each condition.
+    edges: BTreeMap<Condition, Vec<Edge>>,
+    /// The guards of some blocks, once they were needed.
+    guards: RefCell<BTreeMap<BTreeSet<usize>, Vec<Edge>>>,
     /// Those of the branch that ends a block.
     operations: BTreeMap<usize, Operations>,
     loops: OnceCell<Vec<Loop>>,
@@ -106,18 +108,31 @@ impl Paths {
         }
         let blocks = |sites: &[usize]| sites.iter().map(|at| block_of[*at]).collect::<Vec<_>>();
         let next: Vec<_> = ends.iter().map(|end| blocks(&successors[*end])).collect();
-        let (mut conditions, mut counts) = (BTreeMap::new(), BTreeMap::new());
+        let (mut conditions, mut edges) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
         let operations = branches.iter().map(|branch| (block_of[branch.at], branch.operations)).collect();
-        let loops = OnceCell::new();
+        let (loops, guards) = (OnceCell::new(), RefCell::default());
         for Branch { at, sides, .. } in branches {
             for (side, condition) in sides.into_iter().enumerate() {
                 conditions.insert((block_of[at], side), condition);
-                *counts.entry(condition).or_default() += 1;
+                edges.entry(condition).or_default().push((block_of[at], side));
             }
         }
         let (previous, entry, exits) =
             (reversed(&next), block_of.get(entry).copied().unwrap_or(0), blocks(&exits));
-        Self { block_of, next, previous, entry, exits, conditions, counts, operations, loops, work, results }
+        Self {
+            block_of,
+            next,
+            previous,
+            entry,
+            exits,
+            conditions,
+            edges,
+            guards,
+            operations,
+            loops,
+            work,
+            results,
+        }
     }
 
     /// Whether the `new` version runs the instructions `is` in other cases than this one runs their equivalents `was`.
@@ -230,12 +245,14 @@ impl Paths {
         let conditions: BTreeSet<_> = guards.iter().map(|edge| other.conditions[edge]).collect();
         let targets = self.blocks(sites);
         let gets_there = |rejections: &[Edge]| {
-            let is_open = |edge| {
-                !rejections.contains(&edge)
-                    && !self.conditions.get(&edge).is_some_and(|one| conditions.contains(one))
+            let own = conditions.iter().filter_map(|one| self.edges.get(one)).flatten();
+            let closed: BTreeSet<_> = own.chain(rejections).copied().collect();
+            // Guards are near their targets, so a backward search ends soon.
+            let is_open = |(to, way): Edge| {
+                let from = self.previous[to][way];
+                (0..).zip(&self.next[from]).any(|(side, own)| *own == to && !closed.contains(&(from, side)))
             };
-            let found = reached(&self.next, vec![self.entry], is_open);
-            targets.iter().any(|block| found[*block])
+            reached(&self.previous, targets.iter().copied().collect(), is_open)[self.entry]
         };
         // A compiler may lead past a test of an unknown subject, so the new path must have a new condition.
         let is_added =
@@ -258,21 +275,31 @@ impl Paths {
     }
 
     fn count(&self, condition: &Condition) -> usize {
-        self.counts.get(condition).copied().unwrap_or(0)
+        self.edges.get(condition).map_or(0, Vec::len)
     }
 
     fn guards(&self, targets: &BTreeSet<usize>) -> Vec<Edge> {
-        let avoiding = reached(&self.previous, self.exits.clone(), |(block, _)| !targets.contains(&block));
-        let can_avoid = |block: usize| avoiding[block] && !targets.contains(&block);
+        self.guards.borrow_mut().entry(targets.clone()).or_insert_with(|| self.find_guards(targets)).clone()
+    }
+
+    fn find_guards(&self, targets: &BTreeSet<usize>) -> Vec<Edge> {
+        let is_target = reached(&self.previous, targets.iter().copied().collect(), |_| false);
+        let avoiding = reached(&self.previous, self.exits.clone(), |(block, _)| !is_target[block]);
+        let can_avoid = |block: usize| avoiding[block] && !is_target[block];
         if !can_avoid(self.entry) {
             return Vec::new();
         }
-        let leading = reached(&self.previous, targets.iter().copied().collect(), |_| true);
-        let is_guard = |&(block, side): &Edge| {
+        let leading =
+            reached(&self.previous, targets.iter().copied().collect(), |(block, _)| !can_avoid(block));
+        let is_guard = |edge @ &(block, side): &Edge| {
             let to = self.next[block][side];
-            leading[to] && !can_avoid(to) && can_avoid(block)
+            leading[to] && !can_avoid(to) && self.conditions.contains_key(edge)
         };
-        self.conditions.keys().copied().filter(is_guard).collect()
+        let branches = (0..self.next.len()).filter(|block| leading[*block] && can_avoid(*block));
+        branches
+            .flat_map(|block| (0..self.next[block].len()).map(move |side| (block, side)))
+            .filter(is_guard)
+            .collect()
     }
 
     /// The branches that decide last whether some instructions run.

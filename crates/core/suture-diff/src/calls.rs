@@ -18,13 +18,17 @@ struct Scan {
 /// The [`Scanner`](crate::impact::Scanner) for x86-64.
 pub fn scan(build: &Build<'_>, graph: &CallGraph<'_>) -> (Vec<(u32, u32)>, Vec<u32>) {
     let mut scan = Scan::default();
-    for (start, end, function) in graph.extents() {
+    for (index, (start, end, function)) in graph.extents().iter().enumerate() {
         let Some(code) = build.read(*start, end - start) else { continue };
         let mut decoder = Decoder::with_ip(64, code, *start, DecoderOptions::NONE);
         let mut instruction = Instruction::default();
+        let inside =
+            start.saturating_add(1)..graph.extents().get(index + 1).map_or(*end, |(next, ..)| *next.min(end));
         while decoder.can_decode() {
             decoder.decode_out(&mut instruction);
-            scan.instruction(build, graph, *function, &instruction);
+            if !inside.contains(&instruction.near_branch_target()) {
+                scan.instruction(build, graph, *function, &instruction);
+            }
         }
     }
     scan.data(build, graph);

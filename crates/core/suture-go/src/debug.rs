@@ -1,6 +1,7 @@
 //! What a build's debug information says: layouts, signatures and constants.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use gimli::{AttributeValue, DwTag, EndianSlice, LittleEndian, SectionId};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -11,6 +12,8 @@ use crate::error::GoError;
 type Slice<'s> = EndianSlice<'s, LittleEndian>;
 /// The offset of an entry in `.debug_info`.
 type Entry = usize;
+/// A part of `Facts::names`.
+type Name = Range<usize>;
 
 /// A struct, or another name for a type.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -38,25 +41,26 @@ pub(crate) struct Facts {
     pub(crate) constant_order: Vec<String>,
     /// The type of each variable.
     pub(crate) variables: FxHashMap<String, String>,
+    /// The names of all entries.
+    names: String,
     /// Both ascend by their entries.
-    type_names: Vec<(Entry, String)>,
+    type_names: Vec<(Entry, Name)>,
     parameters: Vec<(Entry, Attributes)>,
     /// The parameters of the function at each address.
-    functions: FxHashMap<u64, Vec<Entry>>,
+    functions: FxHashMap<u64, Range<usize>>,
     /// The addresses of the functions that are also inlined somewhere.
     inlined: FxHashSet<u64>,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Attributes {
-    name: String,
+    name: Name,
     kind: Option<Entry>,
     origin: Option<Entry>,
-    address: Option<u64>,
+
     /// A size, an offset or a value.
     number: i64,
-    /// Such as an integer or a float of some size.
-    go_kind: u64,
+
     is_result: bool,
 }
 
@@ -102,28 +106,31 @@ impl Facts {
             facts.read_unit(&dwarf, &header, &mut pending).map_err(|error| damaged(&error))?;
         }
         for (index, kind) in pending.aliases {
-            facts.type_names[index].1 = facts.type_name(kind).into();
+            facts.type_names[index].1 =
+                kind.and_then(|kind| find(&facts.type_names, kind)).cloned().unwrap_or_default();
         }
+        facts.layouts.reserve(pending.layouts.len());
         for (own, members) in pending.layouts {
-            let member = |member: Attributes| {
-                let kind = facts.type_name(member.kind).to_owned();
-                (member.name, member.number as u64, kind)
-            };
-            let layout =
-                Layout { size: own.number as u64, members: members.into_iter().map(member).collect() };
             // Each struct has a second entry, which only gives it its name.
-            if !matches!(&layout.members[..], [(name, _, kind)] if name.is_empty() && *kind == own.name) {
-                facts.layouts.insert(own.name, layout);
+            if matches!(&members[..], [only] if only.name.is_empty() && facts.type_name(only.kind) == facts.name(&own))
+            {
+                continue;
             }
+            let member =
+                |one| (facts.name(one).to_owned(), one.number as u64, facts.type_name(one.kind).to_owned());
+            let layout = Layout { size: own.number as u64, members: members.iter().map(member).collect() };
+            facts.layouts.insert(facts.name(&own).to_owned(), layout);
         }
+        facts.constants.reserve(pending.constants.len());
         for constant in pending.constants {
-            let kind = facts.type_name(constant.kind).to_owned();
-            facts.constant_order.push(constant.name.clone());
-            facts.constants.insert(constant.name, (kind, constant.number));
+            let [name, kind] = [facts.name(&constant), facts.type_name(constant.kind)].map(str::to_owned);
+            facts.constant_order.push(name.clone());
+            facts.constants.insert(name, (kind, constant.number));
         }
         for variable in pending.variables {
-            let kind = facts.type_name(variable.kind).to_owned();
-            facts.variables.insert(variable.name, kind);
+            facts
+                .variables
+                .insert(facts.name(&variable).to_owned(), facts.type_name(variable.kind).to_owned());
         }
         Ok(facts)
     }
@@ -148,7 +155,7 @@ impl Facts {
                 entries.skip_attributes(abbreviation.attributes())?;
                 continue;
             }
-            let mut own = Attributes::default();
+            let (mut own, mut start, mut go_kind) = (Attributes::default(), None, 0);
             for specification in abbreviation.attributes() {
                 let attribute = entries.read_attribute(*specification)?;
                 match (attribute.name(), attribute.value()) {
@@ -160,18 +167,18 @@ impl Facts {
                     }
                     (_, AttributeValue::DebugAddrBase(base)) => addresses = base,
                     (gimli::DW_AT_name, AttributeValue::String(name)) => {
-                        own.name = name.to_string_lossy().into();
+                        own.name = self.add_name(name.slice());
                     }
                     (gimli::DW_AT_type, AttributeValue::DebugInfoRef(to)) => own.kind = Some(to.0),
                     (gimli::DW_AT_abstract_origin, AttributeValue::DebugInfoRef(to)) => {
                         own.origin = Some(to.0);
                     }
-                    (gimli::DW_AT_low_pc, AttributeValue::Addr(address)) => own.address = Some(address),
+                    (gimli::DW_AT_low_pc, AttributeValue::Addr(address)) => start = Some(address),
                     (gimli::DW_AT_low_pc, AttributeValue::DebugAddrIndex(index)) => {
-                        own.address = Some(dwarf.debug_addr.get_address(8, addresses, index)?);
+                        start = Some(dwarf.debug_addr.get_address(8, addresses, index)?);
                     }
                     (GO_KIND, value) if tag == gimli::DW_TAG_base_type => {
-                        own.go_kind = value.udata_value().unwrap_or(0);
+                        go_kind = value.udata_value().unwrap_or(0);
                     }
                     (gimli::DW_AT_variable_parameter, AttributeValue::Flag(flag)) => own.is_result = flag,
                     (
@@ -188,12 +195,13 @@ impl Facts {
                 gimli::DW_TAG_compile_unit => {}
                 gimli::DW_TAG_variable => pending.variables.push(own),
                 gimli::DW_TAG_subprogram => {
-                    function = own.address;
-                    self.inlined.extend(own.origin.and(function));
+                    function = start.filter(|start| !self.functions.contains_key(start));
+                    self.inlined.extend(own.origin.and(start));
                 }
                 gimli::DW_TAG_formal_parameter => {
                     if let Some(address) = function {
-                        self.functions.entry(address).or_default().push(entry);
+                        let count = self.parameters.len();
+                        self.functions.entry(address).or_insert(count..count).end += 1;
                     }
                     self.parameters.push((entry, own));
                 }
@@ -205,11 +213,8 @@ impl Facts {
                 gimli::DW_TAG_constant => pending.constants.push(own),
                 _ => {
                     self.type_names.push((entry, own.name.clone()));
-                    let underlying = Attributes {
-                        kind: own.kind,
-                        number: own.go_kind.cast_signed(),
-                        ..Attributes::default()
-                    };
+                    let underlying =
+                        Attributes { kind: own.kind, number: go_kind.cast_signed(), ..Attributes::default() };
                     match (depth, tag) {
                         (1, gimli::DW_TAG_structure_type) => pending.layouts.push((own, Vec::new())),
                         (2, _) => pending.aliases.push((self.type_names.len() - 1, own.kind)),
@@ -224,20 +229,33 @@ impl Facts {
         Ok(())
     }
 
+    fn add_name(&mut self, bytes: &[u8]) -> Name {
+        let start = self.names.len();
+        match str::from_utf8(bytes) {
+            Ok(name) => self.names.push_str(name),
+            Err(_) => self.names.push_str(&String::from_utf8_lossy(bytes)),
+        }
+        start..self.names.len()
+    }
+
+    fn name(&self, entry: &Attributes) -> &str {
+        &self.names[entry.name.clone()]
+    }
+
     fn type_name(&self, entry: Option<Entry>) -> &str {
-        entry.and_then(|entry| find(&self.type_names, entry)).map_or("", String::as_str)
+        entry.and_then(|entry| find(&self.type_names, entry)).map_or("", |name| &self.names[name.clone()])
     }
 
     /// The parameters and results of the function at an address. Assembly has none.
     pub(crate) fn signature(&self, address: u64) -> Vec<Parameter<'_>> {
-        let parameter = |entry: &Entry| {
-            let own = find(&self.parameters, *entry)?;
+        let parameter = |index: usize| {
+            let (_, own) = self.parameters.get(index)?;
             let own = own.origin.map_or(Some(own), |origin| find(&self.parameters, origin))?;
-            Some(Parameter { name: &own.name, kind: self.type_name(own.kind), is_result: own.is_result })
+            Some(Parameter { name: self.name(own), kind: self.type_name(own.kind), is_result: own.is_result })
         };
         let mut all = Vec::new();
         // In a function with `defer`, the compiler lists unnamed results twice.
-        for parameter in self.functions.get(&address).into_iter().flatten().filter_map(parameter) {
+        for parameter in self.functions.get(&address).cloned().into_iter().flatten().filter_map(parameter) {
             all.extend((parameter.name == "_" || !all.contains(&parameter)).then_some(parameter));
         }
         all
@@ -289,6 +307,7 @@ impl Facts {
     }
 }
 
+/// Such as an integer or a float of some size.
 const GO_KIND: gimli::DwAt = gimli::DwAt(0x2900);
 /// The largest struct of the runtime, `mheap`, is much smaller.
 const LAYOUT_LEN_MAX: u64 = 1 << 24;

@@ -51,8 +51,10 @@ impl<'b, 'd> Program<'b, 'd> {
         let hooks = hooks::take(&mut map);
         let facts = Facts::read(build)?;
         let module = Module::read(build, &facts)?;
-        let named = (0..).zip(&map.symbols).filter(|(_, symbol)| symbol.is_named);
-        let named = named.map(|(id, symbol)| ((symbol.name, symbol.is_abi0), id)).collect();
+        let symbols = (0..).zip(&map.symbols).filter(|(_, symbol)| symbol.is_named);
+        let mut named = FxHashMap::default();
+        named.reserve(symbols.clone().count());
+        named.extend(symbols.map(|(id, symbol)| ((symbol.name, symbol.is_abi0), id)));
         let mut program =
             Self { build, facts, module, map, hooks, passed: RefCell::default(), named, users: Vec::new() };
         program.users = program.find_users();

@@ -276,8 +276,9 @@ impl<'t> TracerThread<'t> {
         }
         self.line_up();
         self.meet();
-        self.alarm = None;
         let ended = self.release();
+        // Deleting a timer reprograms the hardware, which is slow in a virtual machine.
+        self.alarm = None;
         TracerResult { begun, ended, _checker: checker, _spent: self.spent }
     }
 

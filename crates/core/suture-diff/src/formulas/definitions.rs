@@ -33,6 +33,11 @@ pub(super) struct Definitions {
     outputs: FxHashMap<usize, Vec<Output>>,
     /// The answers of earlier searches, at which later ones end.
     known: FxHashMap<(usize, Location), Vec<Option<usize>>>,
+    /// Whether each instruction has such an answer.
+    is_start: Vec<bool>,
+    /// For each instruction, the number of the last search that has passed it.
+    seen: Vec<usize>,
+    searches: usize,
     info: InstructionInfoFactory,
 }
 
@@ -41,6 +46,9 @@ impl Definitions {
         let previous = reversed(code.successors());
         Self {
             written: vec![None; previous.len()],
+            is_start: vec![false; previous.len()],
+            seen: vec![0; previous.len()],
+            searches: 0,
             previous,
             outputs: FxHashMap::default(),
             known: FxHashMap::default(),
@@ -50,9 +58,12 @@ impl Definitions {
 
     /// The writers of the value that an instruction finds in a location. `None` stands for another function.
     pub(super) fn reaching(&mut self, code: &impl Code, at: usize, location: Location) -> Vec<Option<usize>> {
-        let (mut found, mut open, mut seen) = (Vec::new(), vec![at], FxHashSet::default());
+        let (mut found, mut open) = (Vec::new(), vec![at]);
+        self.searches += 1;
         while let Some(at) = open.pop() {
-            if let Some(known) = self.known.get(&(at, location)) {
+            if self.is_start[at]
+                && let Some(known) = self.known.get(&(at, location))
+            {
                 found.extend(known);
                 continue;
             }
@@ -61,7 +72,7 @@ impl Definitions {
             }
             for index in 0..self.previous[at].len() {
                 let before = self.previous[at][index];
-                if !seen.insert(before) {
+                if std::mem::replace(&mut self.seen[before], self.searches) == self.searches {
                     continue;
                 }
                 if self.writes(code, before, location) {
@@ -77,6 +88,7 @@ impl Definitions {
         found.sort_unstable();
         found.dedup();
         self.known.insert((at, location), found.clone());
+        self.is_start[at] = true;
         found
     }
 

@@ -59,7 +59,10 @@ impl Member<'_> {
         meeting.waiting += 1;
         if meeting.waiting >= meeting.members {
             meeting.next_round();
-            self.0.changed.notify_all();
+            // That is a system call, even if nobody waits.
+            if meeting.members > 1 {
+                self.0.changed.notify_all();
+            }
         } else {
             let round = meeting.round;
             let met = self.0.changed.wait_while(meeting, |meeting| meeting.round == round);

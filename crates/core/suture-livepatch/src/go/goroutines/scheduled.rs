@@ -19,6 +19,8 @@ const SINGLE_READ_COST: usize = 16;
 const SINGLE_READS_MIN: usize = 256;
 /// Reading fewer goroutines together takes less time than reading the scheduler.
 const GOROUTINES_MIN: usize = 256;
+/// A thread that waits in the scheduler uses less of its system stack.
+const IDLE_STACK_LEN: u64 = 2560;
 
 /// The beginning of `allgs`, which tells whether a word points to a goroutine. The runtime only appends to that list.
 #[derive(Debug)]
@@ -39,7 +41,12 @@ impl Roster {
 
     /// Reads the scheduler's queues and threads.
     pub(in crate::go) fn survey(&self, runtime: &Runtime<'_>) {
-        find(runtime, self, &[]);
+        if self.addresses.len() >= GOROUTINES_MIN {
+            find(runtime, self, &[]);
+            for stack in runtime.thread_stacks(runtime.layout.thread.system).unwrap_or_default() {
+                _ = runtime.memory.read_vec(stack.end.saturating_sub(IDLE_STACK_LEN), IDLE_STACK_LEN);
+            }
+        }
     }
 
     /// Those that have come since, ascending. `None` if the list has moved, perhaps while it was read.
