@@ -1,6 +1,5 @@
 //! Measures how long a Go program is stopped, beside one in C with as many threads, and what a patched call costs.
 
-use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 
@@ -18,9 +17,7 @@ pub(crate) fn measure(suture: &Path) -> Result<(), Failure> {
     println!("function   goroutines  threads       Go        C");
     for (name, pair) in [("ordinary", &ordinary), ("leaf", &leaf)] {
         for goroutines in ["10000", "100000"] {
-            let mut target = pair.start(&[goroutines, "paced"], 0, Stdio::piped())?;
-            let output = target.child.stdout.take().ok_or("the target has no output")?;
-            BufReader::new(output).read_line(&mut String::new())?;
+            let target = start_go(pair, goroutines)?;
             let threads = std::fs::read_dir(format!("/proc/{}/task", target.child.id()))?.count();
             let (go, c) = (stopped(pair, &target)?, stopped(&c, &start_c(&c, threads)?)?);
             println!("{name:<10} {goroutines:>10} {threads:>8} {go:>8.2} {c:>8.2}");
@@ -29,7 +26,11 @@ pub(crate) fn measure(suture: &Path) -> Result<(), Failure> {
     calls::measure(&leaf)
 }
 
-fn start_c(pair: &Pair, threads: usize) -> Result<Running, Failure> {
+pub(crate) fn start_go(pair: &Pair, goroutines: &str) -> Result<Running, Failure> {
+    pair.start(&[goroutines, "paced"], 0, Stdio::piped())?.ready()
+}
+
+pub(crate) fn start_c(pair: &Pair, threads: usize) -> Result<Running, Failure> {
     let stats = pair.path("stats");
     let _ = std::fs::remove_file(&stats);
     let arguments = [&threads.to_string(), "paced", &stats.display().to_string(), "quiet"];

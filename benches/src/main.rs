@@ -7,6 +7,7 @@
 mod agent;
 mod audit;
 mod authorization;
+mod beside;
 mod bundles;
 mod calls;
 mod cycles;
@@ -65,6 +66,14 @@ enum What {
         /// The two builds
         #[arg(num_args = 2)]
         builds: Vec<PathBuf>,
+    },
+    /// Pauses and the time of `suture diff`, in turns with another release
+    Beside {
+        /// Its `suture` program
+        other: PathBuf,
+        /// Two builds to compare; repeatable
+        #[arg(long, num_args = 2, value_names = ["OLD", "NEW"])]
+        diff: Vec<PathBuf>,
     },
     /// What it costs to verify the statements about a bundle
     Statements,
@@ -141,6 +150,7 @@ fn main() -> ExitCode {
         What::Bundle => bundles::measure(suture),
         What::Authorization => authorization::measure(suture),
         What::Diff { builds } => diffs::measure(suture, &builds[0], &builds[1]),
+        What::Beside { other, diff } => beside::measure([suture, other], diff),
         What::Statements => statements::measure(),
         What::Audit { directory } => audit::measure(suture, directory),
         What::Packages { directory, names } => packages::measure(suture, directory, names),

@@ -1,5 +1,6 @@
 //! The pause target: its two builds, the delta between them, and a running one.
 
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -80,6 +81,20 @@ impl Pair {
         Ok(pair)
     }
 
+    /// The same for a small service in Java.
+    pub(crate) fn build_java(suture: &Path) -> Result<Self, Failure> {
+        const SOURCE: &str = "class Main { static int answer(int n) { return n + STEP; }
+            public static void main(String[] all) throws Exception { for (System.out.println();; Thread.sleep(5)) answer(1); } }";
+        let pair = Self { suture: suture.canonicalize()?, directory: tempfile::tempdir()? };
+        for (jar, step) in [("old.jar", "1"), ("new.jar", "2")] {
+            std::fs::write(pair.path("Main.java"), SOURCE.replace("STEP", step))?;
+            succeed(Command::new("javac").arg(pair.path("Main.java")))?;
+            succeed(Command::new("jar").args(["cf", jar, "Main.class"]).current_dir(pair.directory()))?;
+        }
+        pair.run(&["diff", "--old", "old.jar", "--new", "new.jar", "-o", "delta"])?;
+        Ok(pair)
+    }
+
     /// Where both are, with the delta beside them.
     pub(crate) fn directory(&self) -> &Path {
         self.directory.path()
@@ -127,6 +142,15 @@ impl Pair {
         let mut command = Command::new(&self.suture);
         command.arg("--json").args(words).env("SUTURE_STATE_DIR", self.path("state"));
         command
+    }
+}
+
+impl Running {
+    /// Waits for its first line.
+    pub(crate) fn ready(mut self) -> Result<Self, Failure> {
+        let output = self.child.stdout.take().ok_or("the target has no output")?;
+        BufReader::new(output).read_line(&mut String::new())?;
+        Ok(self)
     }
 }
 
