@@ -6,6 +6,7 @@ mod constructors;
 mod plan;
 mod references;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use suture_classfile::access::{PRIVATE, STATIC};
@@ -100,7 +101,7 @@ fn host(
         old.methods.iter().enumerate().filter(|(_, own)| is_whole || own.name != INITIALISER)
     {
         let Some(before) = &method.code else { continue };
-        let after = new.method(&method.name, &method.descriptor).and_then(|own| own.code.clone());
+        let after = new.method(&method.name, &method.descriptor).and_then(|own| own.code.as_ref());
         let (source, why) = match after {
             Some(_) if let Some(overriders) = site.plan.overriders(&old.name, method) => {
                 let file: &mut ClassFile = file.get_or_insert_with(|| old.file.clone());
@@ -113,9 +114,12 @@ fn host(
                 lowered.changed.push((old.name.clone(), index, why));
                 continue;
             }
-            Some(code) if code == *before => (Some(code), "what it refers to"),
-            Some(code) => (Some(code), "code"),
-            None => (inherited(site, method, findings), "it is removed, and calls the inherited one"),
+            Some(code) if code == before => (Some(Cow::Borrowed(code)), "what it refers to"),
+            Some(code) => (Some(Cow::Borrowed(code)), "code"),
+            None => (
+                inherited(site, method, findings).map(Cow::Owned),
+                "it is removed, and calls the inherited one",
+            ),
         };
         let code = source.map_or_else(|| Ok(before.clone()), |code| site.lower_body(method, &code))?;
         let why = if code == *before { "it stands in for a new constructor" } else { why };

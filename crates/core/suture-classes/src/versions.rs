@@ -58,6 +58,12 @@ impl<'l> Versions<'l> {
 
     /// Finds a member as the JVM would with the new jar.
     pub(crate) fn resolve(&self, member: &Member) -> Found {
+        if let Some(class) =
+            (!member.owner.starts_with('[')).then(|| self.class(&self.new, &member.owner)).flatten()
+            && let Some(access) = class.access_of(&member.name, &member.descriptor)
+        {
+            return Found::In(class, access);
+        }
         let lineage =
             self.lineage(&self.new, if member.owner.starts_with('[') { OBJECT } else { &member.owner });
         let len = if member.name == CONSTRUCTOR { 1 } else { usize::MAX };

@@ -77,6 +77,9 @@ impl Writer for Vec<u8> {
 
 /// A name or a text of a class file, for people.
 pub fn shown(text: &str) -> String {
+    if text.is_ascii() {
+        return text.into();
+    }
     let mut units: Vec<u16> = Vec::new();
     for byte in text.chars().map(|byte| byte as u16) {
         match (byte, units.last_mut()) {

@@ -5,6 +5,7 @@ use suture_delta::model::{BuildKind, BuildRef, Range};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
 use suture_diff::classify::classify;
+use suture_diff::impact::CallGraph;
 use suture_diff::{Comparison, Options};
 use suture_elf::Build;
 use suture_elf::runtime::{GoBuildInfo, Runtime};
@@ -54,13 +55,29 @@ fn build_id(file: &[u8]) -> Option<String> {
     suture_elf::notes::identity(file)?.build_id
 }
 
+/// May run its first task on another thread while it runs the second. A task that it leaves out runs afterwards.
+pub type Join = fn(&mut (dyn FnMut() + Send), &mut dyn FnMut());
+
+fn both<A: Send, B>(join: Join, one: impl Fn() -> A + Sync, other: impl Fn() -> B) -> (A, B) {
+    let (mut first, mut second) = (None, None);
+    join(&mut || first = Some(one()), &mut || second = Some(other()));
+    (first.unwrap_or_else(one), second.unwrap_or_else(other))
+}
+
 /// Compares two builds of one program.
-pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options) -> Comparison {
+pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options, join: Join) -> Comparison {
     let mut report = Report::default();
     let options = &suture_diff::base_patches::inherit(options);
     let builds = [build_ref(old, &options.names.0), build_ref(new, &options.names.1)];
-    let made = match programs(old, new, options) {
-        Ok([before, after]) => delta(Changes::find(&before, &after, options), &builds, options, &mut report),
+    let made = match programs(old, new, options, join) {
+        Ok([before, after]) => {
+            let (graph, changes) = both(
+                join,
+                || CallGraph::new(old.build, suture_diff::calls::scan),
+                || Changes::find(&before, &after, options),
+            );
+            delta(changes, &graph, &builds, options, &mut report)
+        }
         Err(refusal) => Err(vec![*refusal]),
     };
     let mut delta = made.map_err(|refusals| report.refusals = refusals).ok();
@@ -76,6 +93,7 @@ fn programs<'b, 'd>(
     old: GoBuild<'b, 'd>,
     new: GoBuild<'b, 'd>,
     options: &Options,
+    join: Join,
 ) -> Result<[Program<'b, 'd>; 2], Box<Refusal>> {
     const WITH_BUILD: &str =
         "make the delta with `suture build`; with --keep it also writes two builds for `suture diff`";
@@ -98,16 +116,19 @@ fn programs<'b, 'd>(
     if let Some(found) = suture_diff::base_patches::preconditions(&id, &options.below).into_iter().next() {
         return Err(Box::new(found));
     }
-    let [before, after] = sides.map(|(own, subject)| {
+    let read = |side: usize| {
+        let (own, subject) = sides[side];
         Program::read(own.build).map_err(|error| {
             whole(RefusalCode::InconsistentBuild, &format!("{subject} can't be read: {error}"), WITH_BUILD)
         })
-    });
+    };
+    let (before, after) = both(join, || read(0), || read(1));
     Ok([before?, after?])
 }
 
 fn delta(
     mut changes: Changes<'_, '_>,
+    graph: &CallGraph<'_>,
     builds: &[BuildRef; 2],
     options: &Options,
     report: &mut Report,
@@ -124,7 +145,7 @@ fn delta(
         base_patches::subtract(&mut changes, &full.delta, &full.placed, options);
         emitted = emit(&changes);
     }
-    describe(&changes, emitted.as_ref().ok().map(|own| &own.carried[..]), options, report);
+    describe(&changes, graph, emitted.as_ref().ok().map(|own| &own.carried[..]), options, report);
     report.notes.extend_from_slice(&options.notes);
     emitted.map(|own| own.delta)
 }

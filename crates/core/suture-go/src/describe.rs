@@ -6,15 +6,17 @@ use rustc_hash::FxHashSet;
 use suture_delta::report::{ChangedFunction, DataChange, FunctionRef, Readers, Report};
 use suture_diff::Options;
 use suture_diff::critical::{self, Reach, Start};
+use suture_diff::impact::CallGraph;
 
 use crate::arch;
 use crate::changes::Changes;
 use crate::link_map::{Id, Kind};
 use crate::program::Program;
 
-/// `carried` are the symbols of the new build in the delta, if there is one.
+/// `graph` is that of the old build. `carried` are the symbols of the new build in the delta, if there is one.
 pub(crate) fn describe(
     changes: &Changes<'_, '_>,
+    graph: &CallGraph<'_>,
     carried: Option<&[Id]>,
     options: &Options,
     report: &mut Report,
@@ -82,13 +84,19 @@ pub(crate) fn describe(
             complete: false,
         });
     }
-    follow([old, new], &starts, options, report);
+    follow(graph, [old, new], &starts, options, report);
 }
 
-fn follow(programs: [&Program<'_, '_>; 2], starts: &[Vec<Start>; 2], options: &Options, report: &mut Report) {
+fn follow(
+    graph: &CallGraph<'_>,
+    programs: [&Program<'_, '_>; 2],
+    starts: &[Vec<Start>; 2],
+    options: &Options,
+    report: &mut Report,
+) {
     let reach =
         |side: usize| Reach { build: programs[side].build, sources: programs[side], starts: &starts[side] };
-    critical::follow([reach(0), reach(1)], suture_diff::calls::scan, &options.marks, report);
+    critical::follow(graph, [reach(0), reach(1)], suture_diff::calls::scan, &options.marks, report);
     let old = programs[0];
     let addresses = starts[0].iter().map(|start| start.address).collect::<FxHashSet<_>>();
     let taken = old

@@ -34,6 +34,6 @@ mod program;
 mod sources;
 mod stamps;
 
-pub use compare::{GoBuild, compare, obstacle};
+pub use compare::{GoBuild, Join, compare, obstacle};
 pub use error::GoError;
 pub use stamps::stamps;

@@ -84,8 +84,12 @@ fn mutants(usual: usize) -> Range<usize> {
 fn is_hot(files: &[Vec<u8>; 2]) -> bool {
     let (Ok(old), Ok(new)) = (Build::parse(&files[0]), Build::parse(&files[1])) else { return false };
     let options = Options { names: ("old".to_owned(), "new".to_owned()), ..Options::default() };
-    let found =
-        compare(GoBuild { build: &old, file: &files[0] }, GoBuild { build: &new, file: &files[1] }, &options);
+    let found = compare(
+        GoBuild { build: &old, file: &files[0] },
+        GoBuild { build: &new, file: &files[1] },
+        &options,
+        |_, _| {},
+    );
     assert_eq!(found.delta.is_some(), found.report.refusals.is_empty());
     found.delta.is_some_and(|delta| format::write(&delta).is_ok_and(|file| format::read(&file) == Ok(delta)))
 }

@@ -76,7 +76,13 @@ pub fn compare(old: &BuildFile<'_>, new: &BuildFile<'_>, options: &Options) -> R
     if [&old_build, &new_build].map(Runtime::of_build) == [Some(Runtime::Go); 2] {
         let [old, new] =
             [(&old_build, old), (&new_build, new)].map(|(build, own)| GoBuild { build, file: own.content });
-        return Ok(suture_go::compare(old, new, options));
+        return Ok(suture_go::compare(old, new, options, |one, other| {
+            std::thread::scope(|scope| {
+                // Without a thread, the comparison runs that task itself.
+                _ = std::thread::Builder::new().spawn_scoped(scope, one);
+                other();
+            });
+        }));
     }
     let (old_sections, new_sections) = (DebugSections::load(&old_build), DebugSections::load(&new_build));
     let (old_info, new_info) = (debug_info(&old_sections), debug_info(&new_sections));

@@ -48,9 +48,16 @@ impl Sources for Option<&DebugInfo<'_>> {
 }
 
 /// Adds to `report` the callers in the old build, and the marked functions on a call path in either build.
-pub fn follow(builds: [Reach<'_, '_>; 2], scan: Scanner, marks: &Marks, report: &mut Report) {
+pub fn follow(
+    old: &CallGraph<'_>,
+    builds: [Reach<'_, '_>; 2],
+    scan: Scanner,
+    marks: &Marks,
+    report: &mut Report,
+) {
     let graph = |side: usize, inlined: &Inlined| CallGraph::with_inlined(builds[side].build, inlined, scan);
     follow_graphs(
+        old,
         builds.map(|reach| Side { sources: reach.sources, starts: reach.starts }),
         &graph,
         marks,
@@ -88,6 +95,7 @@ pub fn follow_listings(builds: &[Listing; 2], marks: &Marks, report: &mut Report
         )
     };
     follow_graphs(
+        &graph(0, &Inlined::default()),
         builds.each_ref().map(|own| Side { sources: own, starts: &own.starts }),
         &graph,
         marks,
@@ -102,14 +110,14 @@ struct Side<'s> {
 }
 
 fn follow_graphs<'d>(
+    old: &CallGraph<'_>,
     builds: [Side<'_>; 2],
     graph_of: &dyn Fn(usize, &Inlined) -> CallGraph<'d>,
     marks: &Marks,
     report: &mut Report,
 ) {
-    let graph = graph_of(0, &Inlined::default());
     let addresses: BTreeSet<u64> = builds[0].starts.iter().map(|start| start.address).collect();
-    report.impact = addresses.into_iter().filter_map(|address| graph.impact(address)).collect();
+    report.impact = addresses.into_iter().filter_map(|address| old.impact(address)).collect();
     report.impact.sort_by(|a, b| a.function.cmp(&b.function));
     report.none_critical = marks.none().map(str::to_owned);
     if marks.is_empty() {

@@ -35,7 +35,8 @@ pub(super) fn touched(
     report.readers = readers([&old, &new]);
     let old = Reach { build: same.old.build, sources: &same.debug.old, starts: &old.starts };
     let new = Reach { build: same.new.build, sources: &same.debug.new, starts: &new.starts };
-    critical::follow([old, new], crate::calls::scan, &options.marks, report);
+    let graph = crate::impact::CallGraph::new(old.build, crate::calls::scan);
+    critical::follow(&graph, [old, new], crate::calls::scan, &options.marks, report);
 }
 
 /// The functions that count as changed in one build.
