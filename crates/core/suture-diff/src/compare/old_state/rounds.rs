@@ -209,7 +209,13 @@ impl Walk<'_, '_> {
             {
                 continue;
             }
-            let (is_used, next) = self.step(site, location);
+            let (is_used, mut next) = self.step(site, location);
+            // After a wait, a callee may have filled the slot anew.
+            if let Location::Slot(slot) = location
+                && !history.has_waited
+            {
+                next.extend(self.verdict(site, slot));
+            }
             let stays = graph.code[site].op0_kind() != OpKind::Memory || graph.slot(site).is_some();
             let adds = is_used && stays && accumulates(&graph.code[site], history.is_total);
             // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
@@ -279,14 +285,9 @@ impl Walk<'_, '_> {
                         })),
                     )
                 }
-                Location::Slot(slot) => (
-                    false,
-                    [location]
-                        .into_iter()
-                        .chain(self.copy(site, slot))
-                        .chain(self.verdict(site, slot))
-                        .collect(),
-                ),
+                Location::Slot(slot) => {
+                    (false, [location].into_iter().chain(self.copy(site, slot)).collect())
+                }
                 Location::Flags => (false, Vec::new()),
             };
         }
