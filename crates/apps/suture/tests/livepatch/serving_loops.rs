@@ -186,22 +186,22 @@ const RUST: [&str; 2] = [
     r#"#![allow(warnings)]
 use std::{hint::black_box, io::{Read, stdin}};
 #[derive(Default)] struct Session { id: usize, rights: usize }
-static mut names: [&str; 16] = [""; 16];
-static mut users: [Option<&Session>; 16] = [None; 16];
+static names: [&str; 16] = ["admin"; 16];
+static users: [Option<&Session>; 16] = [None; 16];
 fn next() -> usize { stdin().read_line(&mut String::new()).unwrap() }
 fn tell(n: usize) { println!("{n}") }
 fn rank(n: usize) -> usize { (n > 3).into() }
 fn show(one: &Session) { tell(one.rights) }
 fn is_admin(name: &str) -> bool { name.eq_ignore_ascii_case("admin") }
 LOOPS
-fn main() { black_box((&raw mut names, &raw mut users)); while next() > 0 { let peer = &mut Session::default(); CALLS } }"#,
+fn main() { while next() > 0 { let peer = &mut Session::default(); CALLS } }"#,
     r#"
 fn @(n: usize) -> usize { black_box("@"); n & MASK }
-fn @_text(n: usize) -> &'static str { black_box("@"); unsafe { names[n & MASK] } }
-fn @_object(n: usize) -> Option<&'static Session> { black_box("@"); unsafe { users[n & MASK] } }
+fn @_text(n: usize) -> &'static str { black_box("@"); black_box(&names)[n & MASK] }
+fn @_object(n: usize) -> Option<&'static Session> { black_box("@"); black_box(&users)[n & MASK] }
 fn serve_@(usual: usize, peer: &mut Session) {
     let (mut kept, mut own, mut input, usual) = (0, Session::default(), [0; 99], black_box(usual));
-    loop { let n = next(); if n == 0 { break } unsafe { BODY; } } tell(kept) }"#,
+    loop { let n = next(); if n == 0 { break } BODY; } tell(kept) }"#,
 ];
 
 #[test]
