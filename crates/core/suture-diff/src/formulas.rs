@@ -322,6 +322,7 @@ impl<C: Code> Formulas<C> {
             M::And | M::Test => fingerprint((M::And, BTreeSet::from([operand(0), operand(1)]))),
             name @ (M::Or | M::Xor) => fingerprint((name, BTreeSet::from([operand(0), operand(1)]))),
             M::Lea => self.address(at),
+            M::Push => return self.operand(at, 0),
             M::Cdqe | M::Cwde => return self.held(at, Register::RAX),
             M::Xchg if location == Location::of(instruction.op1_register()) => return self.operand(at, 0),
             M::Movzx if self.definitions.narrows(&self.code, at) => {

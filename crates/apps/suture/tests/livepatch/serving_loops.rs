@@ -30,6 +30,9 @@ const LOOPS: &[(&str, &str, &str)] = &[
     ("stale_absent", "if (@_object(n) != NULL) { kept = 1; tell(2); } tell(kept);", "if @_object(n) != nil { kept = 1; tell(2) }; tell(kept)"),
     ("stale_identity", "if (@_object(n) == peer) { kept = 1; tell(2); } tell(kept);", "if @_object(n) == peer { kept = 1; tell(2) }; tell(kept)"),
     ("stale_field", "if (@_object(n)->rights > usual) { kept = 1; tell(2); } tell(kept);", "if @_object(n).rights > usual { kept = 1; tell(2) }; tell(kept)"),
+    ("stale_pattern", "if (MATCHES(@_text(n), names[usual])) { kept = 1; tell(2); } tell(kept);", "if ok, _ := path.Match(names[usual], @_text(n)); ok { kept = 1; tell(2) }; tell(kept)"),
+    ("stale_nested", "if (first(@(n)) == 1) { kept = 1; tell(2); } tell(kept);", "if first(@(n)) == 1 { kept = 1; tell(2) }; tell(kept)"),
+    ("stale_indirect", "if (policy(@(n)) == 1) { kept = 1; tell(2); } tell(kept);", "if policy(@(n)) == 1 { kept = 1; tell(2) }; tell(kept)"),
     ("fresh_predicate", "if (is_admin(@_text(n))) tell(2); tell(kept++);", "if is_admin(@_text(n)) { tell(2) }; tell(kept); kept++"),
     ("fresh_absent", "if (@_object(n) != NULL) tell(2); tell(kept++);", "if @_object(n) != nil { tell(2) }; tell(kept); kept++"),
     ("fresh_position", "kept += @(n); fill(input, kept, 99 - kept);", "kept += @(n); os.Stdin.Read(input[kept:])"),
@@ -82,6 +85,7 @@ const C: [&str; 2] = [r#"#include <stdio.h>
 #include <unistd.h>
 #define SAME !strcmp
 #define STARTS(text, start) !strncmp(text, start, strlen(start))
+#define MATCHES(text, pattern) (rpmatch(text) == *pattern)
 #define APART __attribute__((weak, noinline))
 #define next getchar
 #define fill(input, start, len) read(0, input + start, len)
@@ -90,6 +94,10 @@ const char *names[16]; struct session *users[16];
 APART int is_admin(const char *name) { return SAME(name, "admin") || SAME(name, "root"); }
 APART void tell(int n) { printf("%d", n); }
 APART int rank(int n) { return n > 3; }
+APART int third(int n) { return rank(n) + 1; }
+APART int second(int n) { return third(n) + 1; }
+APART int first(int n) { return second(n) - 2; }
+int (*policy)(int) = rank;
 APART void show(struct session *one) { tell(one->rights); }
 LOOPS
 int main(void) { while (next() > 0) { struct session peer[1] = {0}; CALLS } }"#, "
@@ -125,6 +133,15 @@ fn results_of_each_type_count_in_cpp() {
         ("stale_float", "double @(int n) { return n * MASK.5; }", "@(n) > 30"),
         ("stale_pair", "Pair<long> @(int n) { return {1, n & MASK}; }", "@(n).second > 3"),
         ("stale_point", "Pair<double> @(int n) { return {1, n * MASK.5}; }", "@(n).second > 3"),
+        ("stale_nested", "Pair<Pair<float>> @(int n) { return {{1, 2}, {3, n * MASK.5f}}; }", "@(n).second.second > 3"),
+        ("stale_array", "Pair<double[1]> @(int n) { return {{1}, {n * MASK.5}}; }", "*@(n).second > 3"),
+        ("stale_decimal", r#"void @(int n, char *to) { snprintf(to, 20, "%f", n * MASK.5); }"#, "@(n, text), atof(text) > 7"),
+        ("stale_pushed", r#"void @(int n, char *to) { snprintf(to, 20, "%d%d%d%d", n, n, n, n & MASK); }"#, "@(n, text), atoi(text) > 7"),
+        ("stale_logarithm", "double @(int n) { return n * MASK.5; }", "__builtin_log(@(n)) > 3"),
+        ("stale_exponent", "double @(int n) { return __builtin_exp(n * MASK.5); }", "@(n) > 3"),
+        ("stale_seventh", "int @(int n) { return n & MASK; }", "syscall(39, n, n, n, n, n, @(n)) > 3"),
+        ("stale_scanned", "const char *@(int n) { return names[n & MASK]; }", r#"sscanf(@(n), "%9s", text), SAME(text, "admin")"#),
+        ("fresh_sent", "const char *@(int n) { return names[n & MASK]; }", "puts(@(n)) < 0"),
         ("fresh_printed", r#"void @(int n, char *to) { snprintf(to, 20, "%d", n & MASK); }"#, "@(n, text), puts(text), n > 3"),
         ("fresh_float", "double @(int n) { return n * MASK.5; }", "tell(@(n)), n > 3"),
     ];
@@ -139,7 +156,7 @@ fn results_of_each_type_count_in_cpp() {
 }
 
 const GO: [&str; 2] = [r#"package main
-import ("bufio"; "os"; "strconv"; "strings")
+import ("bufio"; "os"; "path";  "strconv"; "strings")
 var names, users = [16]string{}, [16]*session{}
 func is_admin(name string) bool { return strings.EqualFold(name, "admin") }
 var lines, input = bufio.NewScanner(os.Stdin), make([]byte, 99)
@@ -147,6 +164,10 @@ type session struct{ id, rights int }
 func next() int { lines.Scan(); return len(lines.Text()) }
 func tell(n int) { println(n) }
 func rank(n int) int { if n > 3 { return 1 }; return 0 }
+func third(n int) int { return rank(n) + 1 }
+func second(n int) int { return third(n) + 1 }
+func first(n int) int { return second(n) - 2 }
+var policy, _ = rank, path.Match
 func show(one *session) { tell(one.rights) }
 LOOPS
 func main() { for next() > 0 { peer := &session{}; CALLS } }"#, "
@@ -191,6 +212,9 @@ static users: [Option<&Session>; 16] = [None; 16];
 fn next() -> usize { stdin().read_line(&mut String::new()).unwrap() }
 fn tell(n: usize) { println!("{n}") }
 fn rank(n: usize) -> usize { (n > 3).into() }
+fn third(n: usize) -> usize { rank(n) + 1 }
+fn second(n: usize) -> usize { third(n) + 1 }
+fn first(n: usize) -> usize { second(n) - 2 }
 fn show(one: &Session) { tell(one.rights) }
 fn is_admin(name: &str) -> bool { name.eq_ignore_ascii_case("admin") }
 LOOPS
@@ -204,11 +228,27 @@ fn serve_@(usual: usize, peer: &mut Session) {
     loop { let n = next(); if n == 0 { break } BODY; } tell(kept) }"#,
 ];
 
+const RUST_BUILD: &str = r#"sed -i 's,^fn ,#[inline(never)] &,' */main.rs; diff -u old/main.rs new/main.rs > fix || true
+    printf 'bin = [{ name = "own", path = "main.rs" }]\n[package]\nname = "own"\nedition = "2024"\n[workspace]' > old/Cargo.toml
+    "$0" --json build --source old --patch fix --run 'cargo build --release --target-dir out' --artifact out/release/own -o delta"#;
+
+#[test]
+fn results_of_each_type_count_in_rust() {
+    #[rustfmt::skip]
+    let cases = [
+        ("stale_pair", "(u8, u8) { (n as u8 / 3, n as u8 & MASK) }", "{ let (id, rights) = @(n); tell(id.into()); rights > 3 }"),
+        ("stale_option", "Option<u16> { (n > 2).then_some(n as u16 & MASK) }", "@(n) == Some(3)"),
+        ("stale_float", "Option<f64> { (n > 2).then_some(n as f64 * MASK.5) }", "@(n) > Some(30.0)"),
+    ];
+    let body = |function: &str, test: &str| {
+        format!("fn @(n: usize) -> {function}\nfn serve_@(_: usize, _: &Session) {{
+            let mut kept = 0; while let n = next() && n > 0 {{ if {test} {{ kept = 1; tell(2) }} tell(kept) }} }}")
+    };
+    lists_the_stale(&cases, "main.rs", [RUST[0], "BODY\n"], body, RUST_BUILD);
+}
+
 #[test]
 fn flags_and_counters_count_in_rust() {
-    let script = r#"sed -i 's,^fn ,#[inline(never)] &,' */main.rs; diff -u old/main.rs new/main.rs > fix || true
-        printf 'bin = [{ name = "own", path = "main.rs" }]\n[package]\nname = "own"\nedition = "2024"\n[workspace]' > old/Cargo.toml
-        "$0" --json build --source old --patch fix --run 'cargo build --release --target-dir out' --artifact out/release/own -o delta"#;
     let words = [
         ("for i := @(n); i > 0; i--", "for _ in 0..@(n)"),
         ("for i := 0; i < n; i++", "for i in 0..n"),
@@ -222,12 +262,17 @@ fn flags_and_counters_count_in_rust() {
         ("; case", "}"),
         (": ", " => {"),
         ("strings.HasPrefix", "str::starts_with"),
+        ("policy", "black_box(rank as fn(usize) -> usize)"),
+        (
+            "ok, _ := path.Match(names[usual], @_text(n)); ok",
+            "std::path::Path::new(@_text(n)).starts_with(names[usual])",
+        ),
         ("id, _ := strconv.Atoi(@_text(n)); id", "@_text(n).parse().unwrap_or(0)"),
         (" != nil", ".is_some()"),
         (" == peer", ".is_some_and(|one| std::ptr::eq(one, peer))"),
         ("(n).rights", "(n).unwrap().rights"),
     ];
-    lists_the_stale(LOOPS, "main.rs", RUST, |_, go| translate(go, &words), script);
+    lists_the_stale(LOOPS, "main.rs", RUST, |_, go| translate(go, &words), RUST_BUILD);
 }
 
 const JAVA: [&str; 2] = ["class Session { int rights; }
@@ -239,6 +284,10 @@ class Main {
     static int next() throws Exception { return System.in.read(); }
     static void tell(int n) { System.out.println(n); }
     static int rank(int n) { return n > 3 ? 1 : 0; }
+    static int third(int n) { return rank(n) + 1; }
+    static int second(int n) { return third(n) + 1; }
+    static int first(int n) { return second(n) - 2; }
+    static java.util.function.IntUnaryOperator policy;
     static void show(Session one) { tell(one.rights); }
     LOOPS }", "
     static int @(int n) { return n & MASK; }
@@ -256,6 +305,8 @@ fn flags_and_counters_count_in_java() {
         ("&", ""),
         ("fill(", "System.in.read("),
         ("NULL", "null"),
+        ("policy", "policy.applyAsInt"),
+        ("MATCHES", "java.util.regex.Pattern.matches"),
         ("atoi", "Integer.parseInt"),
     ];
 

@@ -4,12 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Register};
+use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Mnemonic, Register};
 
+use super::conventions::FLOATS;
 use super::graph::{Graph, Site};
 use super::outputs::Version;
 use crate::dataflow::{reads, writes};
-use crate::formulas::has_implicit_operands;
 
 pub(super) const ARGUMENTS: [Register; 6] =
     [Register::RDI, Register::RSI, Register::RDX, Register::RCX, Register::R8, Register::R9];
@@ -17,7 +17,8 @@ pub(super) const ARGUMENTS: [Register; 6] =
 /// The callees of one function.
 pub(super) struct Arities {
     names: BTreeMap<Site, String>,
-    counts: BTreeMap<String, usize>,
+    /// Of integers, and of floats.
+    counts: BTreeMap<String, [usize; 2]>,
 }
 
 impl Arities {
@@ -31,9 +32,13 @@ impl Arities {
         let count = |(name, calls): (String, Vec<BTreeSet<Register>>)| {
             // A call through a pointer has no name, and a variadic function gets a count in `al`.
             let varies = name.is_empty() || calls.iter().any(|set| set.contains(&Register::RAX));
-            let lasts = calls.iter().map(|set| ARGUMENTS.iter().rposition(|register| set.contains(register)));
-            let last = if varies { lasts.min() } else { lasts.max() };
-            (name, last.flatten().map_or(0, |last| last + 1))
+            let counts = [&ARGUMENTS[..], &FLOATS].map(|registers| {
+                let lasts =
+                    calls.iter().map(|set| registers.iter().rposition(|register| set.contains(register)));
+                let last = if varies { lasts.min() } else { lasts.max() };
+                last.flatten().map_or(0, |last| last + 1)
+            });
+            (name, counts)
         };
         Self { names, counts: calls.into_iter().map(count).collect() }
     }
@@ -42,26 +47,36 @@ impl Arities {
     pub(super) fn share(&mut self, other: &mut Self) {
         for (name, count) in &other.counts {
             let own = self.counts.entry(name.clone()).or_default();
-            *own = (*own).max(*count);
+            *own = [0, 1].map(|class| own[class].max(count[class]));
         }
         other.counts.clone_from(&self.counts);
     }
 
     pub(super) fn at(&self, call: Site) -> usize {
-        self.names.get(&call).map_or(0, |name| self.counts[name])
+        self.names.get(&call).map_or(0, |name| self.counts[name][0])
+    }
+
+    pub(super) fn floats(&self, call: Site) -> &'static [Register] {
+        &FLOATS[..self.names.get(&call).map_or(0, |name| self.counts[name][1])]
     }
 }
 
-/// Whether the instructions after a call take the second word of its result.
-pub(super) fn returns_pair(graph: &Graph<'_>, call: Site) -> bool {
+/// Whether the instructions after a call take a part of its result from a register.
+pub(super) fn takes_result(graph: &Graph<'_>, call: Site, register: Register) -> bool {
     let goes_on =
         |one: &&Instruction| matches!(one.flow_control(), FlowControl::Next | FlowControl::ConditionalBranch);
-    let is_second = |register: Register| register.full_register() == Register::RDX;
-    let mut after = graph.code[call + 1..].iter().take_while(goes_on);
-    let first = after.find(|one| {
-        is_second(one.op0_register()) || is_second(one.op1_register()) || has_implicit_operands(one)
+    let mut factory = InstructionInfoFactory::new();
+    let first = graph.code[call + 1..].iter().take_while(goes_on).find_map(|one| {
+        let own = factory
+            .info(one)
+            .used_registers()
+            .iter()
+            .filter(|used| used.register().full_register() == register);
+        // A conversion merges its result into a register, and a push may only align the stack.
+        let is_input = !matches!(one.mnemonic(), Mnemonic::Push | Mnemonic::Cvtsi2sd | Mnemonic::Cvtsi2ss);
+        own.map(|used| is_input && reads(used.access())).max()
     });
-    first.is_some_and(|one| is_second(one.op1_register()) && !is_second(one.op0_register()))
+    first == Some(true)
 }
 
 /// The registers that the instructions before a call set, and that none of them reads afterwards.

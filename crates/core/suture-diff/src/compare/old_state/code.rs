@@ -162,7 +162,11 @@ impl Code for Function<'_, '_> {
             }
         };
         let set = call.arguments.iter().take_while(|value| !value.is_empty()).count();
-        (0..set.max(self.arities.at(at))).filter(is_read).map(|number| ARGUMENTS[number]).collect()
+        (0..set.max(self.arities.at(at)))
+            .filter(is_read)
+            .map(|number| ARGUMENTS[number])
+            .chain(self.arities.floats(at).iter().copied())
+            .collect()
     }
 
     fn possible_arguments(&self, _: Site) -> Vec<Register> {
@@ -237,6 +241,6 @@ impl Code for Function<'_, '_> {
     }
 
     fn returns_in(&self, _: Site, register: Register) -> bool {
-        [Register::RAX, Register::RDX, Register::ZMM0].contains(&register)
+        [Register::RAX, Register::RDX, Register::ZMM0, Register::ZMM1].contains(&register)
     }
 }

@@ -1,13 +1,18 @@
 //! The values that a call of `sprintf` or `snprintf` puts into its text.
 
-use iced_x86::Register;
+use iced_x86::{Mnemonic, OpKind};
 
 use super::arities::ARGUMENTS;
+use super::code::Function;
+use super::conventions::FLOATS;
 use super::graph::Site;
 use super::index::{immediate_address, operand_address};
 use super::outputs::Version;
 use super::tracer::{digest, literal};
 use super::values::Value;
+use crate::formulas::{Formula, Formulas};
+
+const FLOAT_LETTERS: &[u8] = b"aAeEfFgG";
 
 /// The number of a call's argument with the format, and that format if it is a literal.
 fn format<'d>(version: Version<'_, 'd>, site: Site) -> (usize, Option<&'d [u8]>) {
@@ -24,18 +29,37 @@ fn format<'d>(version: Version<'_, 'd>, site: Site) -> (usize, Option<&'d [u8]>)
     (position, format)
 }
 
-/// The registers with the numbers that a call prints.
-pub(super) fn numbers(version: Version<'_, '_>, site: Site) -> Vec<Register> {
-    let (position, format) = format(version, site);
-    let all = conversions(format.unwrap_or_default()).into_iter().zip(&ARGUMENTS[position + 1..]);
-    all.filter(|(letter, _)| !b"*nps".contains(letter)).map(|(_, register)| *register).collect()
+/// The numbers that a call prints.
+pub(super) fn numbers(
+    version: Version<'_, '_>,
+    site: Site,
+    formulas: &mut Formulas<Function<'_, '_>>,
+) -> Vec<Formula> {
+    let ((position, format), graph) = (format(version, site), version.program.graph(version.function));
+    let mut registers = [ARGUMENTS[position + 1..].iter(), FLOATS.iter()];
+    let mut slots = (graph.depths()[site]..).step_by(8);
+    let writer = |slot: i64| {
+        (0..site).rfind(|at| match graph.code[*at].mnemonic() {
+            Mnemonic::Push => graph.depths()[*at] == slot + 8,
+            _ => graph.code[*at].op0_kind() == OpKind::Memory && graph.slot(*at) == Some(slot),
+        })
+    };
+    let number = |letter: u8| {
+        let value = match registers[usize::from(FLOAT_LETTERS.contains(&letter))].next() {
+            Some(register) => formulas.held(site, *register),
+            None => formulas.written(writer(slots.next()?)?),
+        };
+        (!b"*nps".contains(&letter)).then_some(value)
+    };
+    conversions(format.unwrap_or_default()).into_iter().filter_map(number).collect()
 }
 
 /// The arguments that the format of a call uses, or else the format. An unknown format is taken to use those in registers.
 pub(super) fn printed(version: Version<'_, '_>, site: Site) -> Vec<Value> {
     let ((position, format), values) = (format(version, site), version.program.values(version.function));
     let call = &values.calls[&site];
-    match format.map(|text| conversions(text).len()) {
+    match format.map(|text| conversions(text).iter().filter(|letter| !FLOAT_LETTERS.contains(letter)).count())
+    {
         Some(0) => vec![call.arguments[position].clone()],
         Some(count) => {
             call.arguments[position + 1..].iter().chain(&call.pushed).take(count).cloned().collect()
@@ -44,12 +68,12 @@ pub(super) fn printed(version: Version<'_, '_>, site: Site) -> Vec<Value> {
     }
 }
 
-/// The letter of each integer and pointer that a format takes (C17, 7.21.6.1).
+/// The letter of each argument that a format takes (C17, 7.21.6.1).
 fn conversions(format: &[u8]) -> Vec<u8> {
     let (mut found, mut is_conversion) = (Vec::new(), false);
     for byte in format {
         if is_conversion {
-            found.extend(b"*cdinopsuxX".contains(byte).then_some(byte));
+            found.extend((b"*cdinopsuxX".contains(byte) || FLOAT_LETTERS.contains(byte)).then_some(byte));
             is_conversion = b"*.-+ #'$0123456789hjlLqtz".contains(byte);
         } else {
             is_conversion = *byte == b'%';
@@ -61,8 +85,8 @@ fn conversions(format: &[u8]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn widths_count_as_arguments_and_floats_do_not() {
+    fn widths_count_as_arguments() {
         let formats = ["", "%", "%%s", "%s:%ld", "%-*.*s", "%5.2f %m %zu", "%%%02hhx"];
-        assert_eq!(formats.map(|format| super::conversions(format.as_bytes()).len()), [0, 0, 0, 2, 3, 1, 1]);
+        assert_eq!(formats.map(|format| super::conversions(format.as_bytes()).len()), [0, 0, 0, 2, 3, 2, 1]);
     }
 }

@@ -95,36 +95,11 @@ pub(super) fn copies(name: &str) -> bool {
     is_listed("memcpy memmove memset strcpy strncpy stpcpy strlcpy strcat sprintf snprintf", name)
 }
 
-/// How many of its first arguments decide on its result, if it compares, searches or converts them.
-pub(super) fn inspects(name: &str) -> Option<usize> {
-    const ARITIES: [(&str, usize); 3] = [
-        (
-            "strlen atoi atol atoll strtol strtoll strtoul strtoull strdup basename tolower toupper abs labs htons htonl ntohs ntohl \
-             inet_addr getenv getpwnam getpwuid getgrnam access",
-            1,
-        ),
-        (
-            "strcmp strcasecmp strcoll strverscmp strnlen strchr strrchr strstr strcasestr strpbrk strspn strcspn fnmatch regexec \
-             sscanf bsearch crypt",
-            2,
-        ),
-        (
-            "strncmp strncasecmp memcmp bcmp memchr memrchr memmem CRYPTO_memcmp sodium_memcmp timingsafe_bcmp",
-            3,
-        ),
-    ];
-    if name.starts_with("_ZSteq") || name.starts_with("_ZStne") {
-        Some(if name.contains("string_view") { 4 } else { 2 })
-    } else if name.starts_with("_ZNKSt") {
-        Some(
-            1 + usize::from(has_any(
-                &["7compareE", "find", "5countE", "8containsE", "_withE", "2atE", "EixE"],
-                name,
-            )),
-        )
-    } else {
-        arity(&ARITIES, name)
-    }
+/// Whether it sends, receives or frees data. Its result then says nothing about the data that it gets.
+pub(super) fn only_transfers(name: &str) -> bool {
+    const NAMES: &str = "write writev send sendto sendmsg SSL_write printf fprintf dprintf puts fputs putc fputc putchar fwrite fflush \
+                         syslog free";
+    is_listed(NAMES, name) || waits_for_event(name) || reads_input(name)
 }
 
 /// Whether it fills the memory at its first argument with zeros.

@@ -4,7 +4,7 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl, Register};
+use iced_x86::{Decoder, DecoderOptions, FlowControl};
 use suture_elf::debug::{DebugInfo, EntryId, Shape};
 use suture_elf::{BuildKind, Slot};
 
@@ -15,9 +15,6 @@ use super::{library, tracer};
 use crate::side::{EntityId, EntityKind, Side};
 use crate::types::bare;
 use crate::{fields, names};
-
-/// `DW_ATE_float`.
-const FLOAT: u8 = 4;
 
 /// Answers that are computed once.
 pub(super) struct Memo<K, V>(RefCell<BTreeMap<K, V>>);
@@ -219,37 +216,6 @@ impl<'a, 'd> Program<'a, 'd> {
         let signature =
             self.debug.and_then(|debug| debug.signature_at(self.side.entity(function).address).ok()?);
         signature.is_none_or(|signature| signature.result.is_some())
-    }
-
-    /// The registers with the result of a function (psABI x86-64, 3.2.3).
-    pub(super) fn result_registers(&self, function: EntityId) -> &'static [Register] {
-        let typed = || -> Option<&'static [Register]> {
-            let debug = self.debug?;
-            let Some(result) = debug.signature_at(self.side.entity(function).address).ok()??.result else {
-                return Some(&[]);
-            };
-            let shape = |of| debug.shape(bare(debug, of).ok()??).ok();
-            let is_float = |of| matches!(shape(of).as_deref(), Some(Shape::Base { encoding: FLOAT, .. }));
-            let (len, floats) = match &*shape(Some(result))? {
-                Shape::Base { size, .. } => (*size, vec![is_float(Some(result))]),
-                Shape::Aggregate(own) => {
-                    (own.size, own.members.iter().map(|member| is_float(member.type_id)).collect())
-                }
-                _ => return None,
-            };
-            // Rust returns even a small pair in two registers.
-            let is_pair =
-                len > 8 || len == 8 && floats.len() != 1 && names::is_rust(self.side.entity(function).name);
-            Some(match (floats.contains(&true), floats.contains(&false), is_pair) {
-                _ if len > 16 => return None,
-                (true, false, false) => &[Register::ZMM0],
-                (true, false, true) => &[Register::ZMM0, Register::ZMM1],
-                (true, true, true) => &[Register::RAX, Register::ZMM0],
-                (false, _, true) => &[Register::RAX, Register::RDX],
-                _ => return None,
-            })
-        };
-        typed().unwrap_or(&[Register::RAX])
     }
 
     /// Whether the first argument of a function points to the room for its result (psABI x86-64, 3.2.3).

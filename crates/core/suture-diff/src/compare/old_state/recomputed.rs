@@ -9,6 +9,7 @@ use iced_x86::{Mnemonic, Register};
 
 use super::balances::writes_lock;
 use super::code::Function;
+use super::conventions::result_registers;
 use super::elements::{is_looked_up, is_other_member};
 use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search};
@@ -55,7 +56,7 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
     replaced(change, all, &members, &mut formulas)
         .or_else(|| unset(change, all, &members, &mut formulas))
         .or_else(|| {
-            old.program.result_registers(old.function).iter().find(|register| {
+            result_registers(old.program, old.function).iter().find(|register| {
                 let [before, after] =
                     [0, 1].map(|side| returned(versions[side], &mut formulas[side], **register));
                 before.iter().any(|was| was.is_lost(&after))
@@ -132,10 +133,8 @@ fn described(
 ) -> Vec<(Range<i64>, Formula, Role)> {
     let (writer, site) = write.callees.last().copied().unwrap_or((version.function, write.site));
     if prints(version, write) && write.is_lasting() {
-        let numbers = formats::numbers(Version { function: writer, ..version }, site).into_iter();
-        return numbers
-            .map(|register| (bytes.start..i64::MAX, formulas.held(at, register), Role::Content))
-            .collect();
+        let numbers = formats::numbers(Version { function: writer, ..version }, site, formulas);
+        return numbers.into_iter().map(|number| (bytes.start..i64::MAX, number, Role::Content)).collect();
     }
     if write.changes_container() {
         let role =

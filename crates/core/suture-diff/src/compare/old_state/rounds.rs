@@ -8,9 +8,9 @@ use rustc_hash::FxHashSet;
 use suture_change::control::Iteration;
 
 use super::arities::ARGUMENTS;
+use super::calls::CallSite;
 use super::graph::Site;
 use super::library;
-use super::predicates::inspects;
 use super::program::{Program, Wait};
 use super::values::Source;
 use crate::dataflow::{reads, writes};
@@ -43,6 +43,8 @@ struct History {
     is_total: bool,
     /// It has outlived the next call.
     has_returned: bool,
+    /// It is in an object that a callee may have filled, which is usually a buffer. It then only counts for branches.
+    is_assumed: bool,
 }
 
 /// Whether `site` is in a loop that waits for input, and the object behind the pointer is older than that loop.
@@ -135,19 +137,23 @@ struct Walk<'a, 'd> {
     info: InstructionInfoFactory,
 }
 
-impl Walk<'_, '_> {
+impl<'a, 'd> Walk<'a, 'd> {
+    fn call(&self, site: Site) -> CallSite<'a, 'd> {
+        CallSite { program: self.program, function: self.function, site }
+    }
+
     fn is_carried(&mut self, output: Option<(i64, i64)>) -> bool {
         let graph = self.program.graph(self.function);
-        let callee = self.program.local_callee(self.function, self.origin);
-        let registers = || callee.map_or(&[Register::RAX][..], |id| self.program.result_registers(id));
-        let is_used = match output {
-            Some((start, offset)) => {
-                self.is_used_later(self.origin, Location::Slot(start.wrapping_add(offset)), Some(offset))
-            }
-            None => registers()
-                .iter()
-                .any(|register| self.is_used_later(self.origin, Location::Register(*register, 0), Some(0))),
-        };
+
+        let is_used =
+            match output {
+                Some((start, offset)) => {
+                    self.is_used_later(self.origin, Location::Slot(start.wrapping_add(offset)), Some(offset))
+                }
+                None => self.call(self.origin).results().iter().any(|register| {
+                    self.is_used_later(self.origin, Location::Register(*register, 0), Some(0))
+                }),
+            };
         if is_used {
             return true;
         }
@@ -205,24 +211,25 @@ impl Walk<'_, '_> {
             let (is_wait, is_inside) = (self.waits.contains(&site), self.round.contains(&site));
             // `is_served` decides on the output itself, whose slot other calls may fill.
             if !seen.insert(state)
-                || is_wait && (is_output && location == first || self.reads_into(site, location))
+                || is_wait
+                    && (history.is_assumed
+                        || is_output && location == first
+                        || self.reads_into(site, location))
             {
                 continue;
             }
-            let (is_used, mut next) = self.step(site, location);
-            // After a wait, a callee may have filled the slot anew.
-            if let Location::Slot(slot) = location
-                && !history.has_waited
-            {
-                next.extend(self.verdict(site, slot));
-            }
+            let (is_used, next) = self.step(site, location);
             let stays = graph.code[site].op0_kind() != OpKind::Memory || graph.slot(site).is_some();
             let adds = is_used && stays && accumulates(&graph.code[site], history.is_total);
             // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
             let is_later = history.has_waited
                 && (self.without[site] || history.has_returned && (is_used || offset.is_none()));
             let is_lent = || matches!(location, Location::Slot(slot) if self.lends(site, slot, offset));
-            if is_inside && (is_later || self.fills_container(site)) && (is_used || is_lent()) {
+            if is_inside
+                && !history.is_assumed
+                && (is_later || self.fills_container(site))
+                && (is_used || is_lent())
+            {
                 if !history.is_total {
                     return true;
                 }
@@ -239,7 +246,8 @@ impl Walk<'_, '_> {
             history.has_returned |= site == self.origin
                 && (history.is_total || !is_output || matches!(location, Location::Register(..)));
             history.is_total |= adds;
-            for location in next {
+            let results = self.results(site, location, history);
+            for (location, history) in next.into_iter().map(|location| (location, history)).chain(results) {
                 open.extend(graph.next[site].iter().map(|site| (*site, location, history)));
             }
         }
@@ -264,12 +272,7 @@ impl Walk<'_, '_> {
     /// False if a value is merely left in a register for which the callee has no parameter.
     fn may_take(&self, site: Site, location: Location) -> bool {
         let Location::Register(register, _) = location else { return true };
-        let callee = self.program.local_callee(self.function, site);
-        callee
-            .and_then(|id| self.program.argument_registers(id))
-            // Rust's standard library names its functions, but not their parameters.
-            .filter(|count| *count > 0 || !names::is_rust(self.program.callee(self.function, site)))
-            .is_none_or(|count| ARGUMENTS.iter().take(count).any(|own| *own == register))
+        self.call(site).may_take(register)
     }
 
     /// Whether an instruction does more with a value than to copy it, and where the value is afterwards.
@@ -277,14 +280,10 @@ impl Walk<'_, '_> {
         let graph = self.program.graph(self.function);
         if graph.calls.contains_key(&site) {
             return match location {
-                Location::Register(register, _) => {
-                    (
-                        ARGUMENTS.contains(&register),
-                        Vec::from_iter(PRESERVED.contains(&register).then_some(location).or_else(|| {
-                            self.result(site, ARGUMENTS.iter().position(|own| *own == register)?)
-                        })),
-                    )
-                }
+                Location::Register(register, _) => (
+                    ARGUMENTS.contains(&register),
+                    Vec::from_iter(PRESERVED.contains(&register).then_some(location)),
+                ),
                 Location::Slot(slot) => {
                     (false, [location].into_iter().chain(self.copy(site, slot)).collect())
                 }
@@ -325,6 +324,10 @@ impl Walk<'_, '_> {
                 .iter()
                 .filter(|used| writes(used.access()) && used.register() != Register::RSP);
             next.extend(written.map(|used| Location::Register(used.register().full_register(), offset)));
+            next.extend(
+                (instruction.mnemonic() == Mnemonic::Push)
+                    .then(|| Location::Slot(graph.depths()[site].wrapping_sub(8))),
+            );
             let is_stored = instruction.op0_kind() == OpKind::Memory && writes(info.op0_access());
             next.extend(slot.filter(|_| is_stored).map(|slot| Location::Slot(slot.wrapping_add(offset))));
         }
@@ -357,32 +360,38 @@ impl Walk<'_, '_> {
         })
     }
 
-    /// Where a callee leaves a result that it makes of an argument.
-    fn result(&self, site: Site, number: usize) -> Option<Location> {
-        let Self { program, function, .. } = *self;
-        match (
-            program.local_callee(function, site),
-            &program.values(function).calls.get(&site)?.arguments[0][..],
-        ) {
-            (Some(callee), [Source::Frame(slot)]) if program.receiver(function, site) == 1 => {
-                (number < program.argument_registers(callee)?).then_some(Location::Slot(*slot))
-            }
-            _ => inspects(program, (function, site), number).then_some(Location::Register(Register::RAX, 0)),
+    /// Where a callee leaves what it makes of a value, or of the object that holds it.
+    fn results(&self, site: Site, location: Location, history: History) -> Vec<(Location, History)> {
+        let call = self.call(site);
+        let is_taken = self.program.graph(self.function).calls.contains_key(&site)
+            && match location {
+                Location::Register(register, _) => call.passes_on(register),
+                // After a wait, a callee may have filled the slot anew.
+                Location::Slot(slot) => {
+                    !history.has_waited
+                        && site != self.origin
+                        && (call.takes_from_stack(slot)
+                            || call
+                                .objects()
+                                .iter()
+                                .any(|start| (0..COPY_LEN).contains(&slot.wrapping_sub(*start))))
+                }
+                Location::Flags => false,
+            };
+        if !is_taken {
+            return Vec::new();
         }
-    }
-
-    /// Where a callee leaves what it finds out about the text or object at a slot.
-    fn verdict(&self, site: Site, slot: i64) -> Option<Location> {
-        let values = self.program.values(self.function);
-        let is_lent = |value: &[Source]| matches!(value, [Source::Frame(start)] if (0..COPY_LEN).contains(&slot.wrapping_sub(*start)));
-        let number = values
-            .calls
-            .get(&site)
-            .filter(|_| site != self.origin)?
-            .arguments
-            .iter()
-            .position(|value| is_lent(value))?;
-        self.result(site, number).filter(|result| matches!(result, Location::Register(..)))
+        let results = match call.result_slot() {
+            Some(slot) => {
+                Vec::from_iter(matches!(location, Location::Register(..)).then_some(Location::Slot(slot)))
+            }
+            None => call.results().into_iter().map(|register| Location::Register(register, 0)).collect(),
+        };
+        let outputs = call
+            .objects()
+            .into_iter()
+            .map(|slot| (Location::Slot(slot), History { is_assumed: true, ..history }));
+        results.into_iter().map(|result| (result, history)).chain(outputs).collect()
     }
 
     /// The slot to which a call of `memcpy` copies another.

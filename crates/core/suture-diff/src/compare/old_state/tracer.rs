@@ -276,7 +276,7 @@ impl Tracer<'_, '_, '_> {
                 }
                 registers[RAX] = self.set(vec![Source::Result(site)]);
                 registers[XMM0] = registers[RAX];
-                if super::arities::returns_pair(self.graph, site) {
+                if super::arities::takes_result(self.graph, site, Register::RDX) {
                     registers[Register::RDX.number()] = registers[RAX];
                 }
             }

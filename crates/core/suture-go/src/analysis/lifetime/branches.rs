@@ -104,6 +104,11 @@ impl Search<'_, '_> {
                     is_used |= is_later && !passes;
                     branches.extend((!is_later && body.next[at].len() > 1).then_some(at));
                     places.extend(&step.writes);
+                    // Without a signature, the uses show which registers hold results.
+                    if body.is_indirect(at) && !waits.contains(&at) {
+                        places
+                            .extend(PASSED.iter().filter(|result| !body.uses(Some(at), **result).is_empty()));
+                    }
                 }
             }
             for place in places {
