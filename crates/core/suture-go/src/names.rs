@@ -124,6 +124,11 @@ pub(crate) fn is_shared_map(name: &str) -> bool {
     ["sync.(*Map).", "internal/sync.(*HashTrieMap["].iter().any(|start| name.starts_with(start))
 }
 
+/// Whether it parses a text into the variables that its last arguments point to.
+pub(crate) fn scans(name: &str) -> bool {
+    name.starts_with("fmt.Sscan") || name.starts_with("fmt.Fscan")
+}
+
 /// Whether a function of the runtime can send to a channel.
 pub(crate) fn sends(name: &str) -> bool {
     matches!(name, "runtime.chansend1" | "runtime.selectnbsend" | "runtime.selectgo")

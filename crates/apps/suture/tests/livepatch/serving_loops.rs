@@ -33,6 +33,8 @@ const LOOPS: &[(&str, &str, &str)] = &[
     ("stale_pattern", "if (MATCHES(@_text(n), names[usual])) { kept = 1; tell(2); } tell(kept);", "if ok, _ := path.Match(names[usual], @_text(n)); ok { kept = 1; tell(2) }; tell(kept)"),
     ("stale_nested", "if (first(@(n)) == 1) { kept = 1; tell(2); } tell(kept);", "if first(@(n)) == 1 { kept = 1; tell(2) }; tell(kept)"),
     ("stale_indirect", "if (policy(@(n)) == 1) { kept = 1; tell(2); } tell(kept);", "if policy(@(n)) == 1 { kept = 1; tell(2) }; tell(kept)"),
+    ("stale_output", "struct session now = {0}; grant(&now, @(n)); if (now.rights > 3) { kept = 1; tell(2); } tell(kept);", "now := session{}; grant(&now, @(n)); if now.rights > 3 { kept = 1; tell(2) }; tell(kept)"),
+    ("fresh_output", "struct session now = {0}; grant(&now, @(n)); show(&now); tell(kept++);", "now := session{}; grant(&now, @(n)); show(&now); tell(kept); kept++"),
     ("fresh_predicate", "if (is_admin(@_text(n))) tell(2); tell(kept++);", "if is_admin(@_text(n)) { tell(2) }; tell(kept); kept++"),
     ("fresh_absent", "if (@_object(n) != NULL) tell(2); tell(kept++);", "if @_object(n) != nil { tell(2) }; tell(kept); kept++"),
     ("fresh_position", "kept += @(n); fill(input, kept, 99 - kept);", "kept += @(n); os.Stdin.Read(input[kept:])"),
@@ -98,6 +100,7 @@ APART int third(int n) { return rank(n) + 1; }
 APART int second(int n) { return third(n) + 1; }
 APART int first(int n) { return second(n) - 2; }
 int (*policy)(int) = rank;
+APART void grant(struct session *one, int n) { one->rights = n; }
 APART void show(struct session *one) { tell(one->rights); }
 LOOPS
 int main(void) { while (next() > 0) { struct session peer[1] = {0}; CALLS } }"#, "
@@ -141,11 +144,15 @@ fn results_of_each_type_count_in_cpp() {
         ("stale_exponent", "double @(int n) { return __builtin_exp(n * MASK.5); }", "@(n) > 3"),
         ("stale_seventh", "int @(int n) { return n & MASK; }", "syscall(39, n, n, n, n, n, @(n)) > 3"),
         ("stale_scanned", "const char *@(int n) { return names[n & MASK]; }", r#"sscanf(@(n), "%9s", text), SAME(text, "admin")"#),
+        ("stale_filled", "const char *@(int n) { return names[n & MASK]; }", r#"n > 3 && sscanf(@(n), "%d", &kept), 0"#),
+        ("stale_loaded", "const char *@(int n) { return names[n & MASK]; }", r#"n > 3 && (sscanf(@(n), "%9s", text), kept = *text), 0"#),
+        ("fresh_scanned", "const char *@(int n) { return names[n & MASK]; }", r#"sscanf(@(n), "%9s", text), puts(text), n > 3"#),
+        ("stale_member", "const char *@(int n) { return names[n & MASK]; }", r#"struct tm date; strptime(@(n), "%Y", &date), date.tm_year > 3"#),
         ("fresh_sent", "const char *@(int n) { return names[n & MASK]; }", "puts(@(n)) < 0"),
         ("fresh_printed", r#"void @(int n, char *to) { snprintf(to, 20, "%d", n & MASK); }"#, "@(n, text), puts(text), n > 3"),
         ("fresh_float", "double @(int n) { return n * MASK.5; }", "tell(@(n)), n > 3"),
     ];
-    let head = "#include <set>\n#include <string>\nstd::set<int> ids; template <class T> struct Pair { T first, second; };\n".to_owned() + C[0];
+    let head = "#include <ctime>\n#include <set>\n#include <string>\nstd::set<int> ids; template <class T> struct Pair { T first, second; };\n".to_owned() + C[0];
     let body = |function: &str, test: &str| {
         format!("APART {function} APART void serve_@(int, session *) {{
             for (int n, kept = 0; (n = next()) > 0; tell(kept)) {{ char text[20]; if ({test}) {{ kept = 1; tell(2); }} }} }}")
@@ -168,6 +175,7 @@ func third(n int) int { return rank(n) + 1 }
 func second(n int) int { return third(n) + 1 }
 func first(n int) int { return second(n) - 2 }
 var policy, _ = rank, path.Match
+func grant(one *session, n int) { one.rights = n }
 func show(one *session) { tell(one.rights) }
 LOOPS
 func main() { for next() > 0 { peer := &session{}; CALLS } }"#, "
@@ -191,11 +199,15 @@ fn results_of_each_type_count_in_go() {
     let cases = [
         ("stale_printed", "string { return strconv.Itoa(n & MASK) }", r#"@(n) == "7""#),
         ("stale_key", "string { return names[n & MASK] }", "admins[@(n)]"),
+        ("stale_scanned", "string { return names[n & MASK] }", "n > 3 { id := 0; fmt.Sscan(@(n), &id); if id > 3 { kept = 1 } } else if false"),
+        ("stale_filled", "string { return names[n & MASK] }", "n > 3 { fmt.Sscan(@(n), &kept) } else if false"),
+        ("stale_loaded", "string { return names[n & MASK] }", "id := 0; n > 3 { fmt.Sscan(@(n), &id); kept = id } else if false"),
         ("stale_bytes", "[]byte { return keys[n & MASK] }", "string(@(n)) == lines.Text()"),
         ("stale_object", "*session { return &session{rights: n & MASK} }", "@(n).rights > n"),
         ("stale_float", "float64 { return float64(n) * MASK.5 }", "@(n) > 30"),
     ];
-    let head = GO[0].to_owned() + "\nvar admins, keys = map[string]bool{}, [16][]byte{}";
+    let head = GO[0].replace("import (", "import (\"fmt\"; ")
+        + "\nvar admins, keys = map[string]bool{}, [16][]byte{}";
     let body = |function: &str, test: &str| {
         format!("func @(n int) {function}\nfunc serve_@(int, *session) {{
             for n, kept := next(), 0; n > 0; n = next() {{ if {test} {{ kept = 1; tell(2) }}; tell(kept) }} }}")
@@ -215,6 +227,7 @@ fn rank(n: usize) -> usize { (n > 3).into() }
 fn third(n: usize) -> usize { rank(n) + 1 }
 fn second(n: usize) -> usize { third(n) + 1 }
 fn first(n: usize) -> usize { second(n) - 2 }
+fn grant(one: &mut Session, n: usize) { one.rights = n }
 fn show(one: &Session) { tell(one.rights) }
 fn is_admin(name: &str) -> bool { name.eq_ignore_ascii_case("admin") }
 LOOPS
@@ -253,6 +266,7 @@ fn flags_and_counters_count_in_rust() {
         ("for i := @(n); i > 0; i--", "for _ in 0..@(n)"),
         ("for i := 0; i < n; i++", "for i in 0..n"),
         ("++", " += 1"),
+        ("session{}; grant(&", "Session::default(); grant(&mut "),
         ("now :=", "let mut now ="),
         ("os.Stdin.Read(", "stdin().read(&mut "),
         ("[:", "[.."),
@@ -288,6 +302,7 @@ class Main {
     static int second(int n) { return third(n) + 1; }
     static int first(int n) { return second(n) - 2; }
     static java.util.function.IntUnaryOperator policy;
+    static void grant(Session one, int n) { one.rights = n; }
     static void show(Session one) { tell(one.rights); }
     LOOPS }", "
     static int @(int n) { return n & MASK; }
@@ -305,6 +320,7 @@ fn flags_and_counters_count_in_java() {
         ("&", ""),
         ("fill(", "System.in.read("),
         ("NULL", "null"),
+        ("struct session now = {0}", "Session now = new Session()"),
         ("policy", "policy.applyAsInt"),
         ("MATCHES", "java.util.regex.Pattern.matches"),
         ("atoi", "Integer.parseInt"),

@@ -1,10 +1,11 @@
 //! Finds results that a serving loop keeps in its own variables, such as the rights of its connection.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use suture_change::control::Iteration;
-use suture_classfile::opcode::{AASTORE, DSUB, GOTO, IADD, IASTORE, INVOKEVIRTUAL, PUTFIELD};
+use suture_classfile::opcode::{AASTORE, DSUB, GOTO, IADD, IASTORE, INVOKEVIRTUAL, NEWARRAY, PUTFIELD};
 use suture_classfile::{Instruction, Member};
 
 use super::effects::Trace;
@@ -14,42 +15,38 @@ use super::program::{Program, Side};
 
 /// How many calls below a loop its wait may be.
 const WAIT_DEPTH: u32 = 3;
-/// How many operations may lie between a result and its variable.
-const OPERATIONS_MAX: u32 = 3;
 
 /// Whether a loop that waits for input uses a changed result, from a variable that is older than the loop.
 pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>) -> bool {
     let flow = trace.flow;
     flow.instructions.iter().enumerate().any(|(end, last)| {
         let Instruction::Jump(_, start) = *last else { return false };
+        let derived = LazyCell::new(|| derived(trace, &(start..=end)));
         let is_older = |node: &usize| *node < start || *node >= flow.instructions.len();
         let is_kept = |place: usize| {
             let all: Vec<_> = (0..flow.operands[place].len()).map(|slot| flow.operand(place, slot)).collect();
             let is_added =
                 adds(&flow.instructions[place]) && all.first().is_some_and(|to| to.iter().any(is_older));
             all.iter().any(|nodes| {
-                (is_added || nodes.iter().any(is_older))
-                    && nodes.iter().any(|node| is_result(trace, &(start..=end), *node, OPERATIONS_MAX))
+                (is_added || nodes.iter().any(is_older)) && nodes.iter().any(|node| derived.contains(node))
             })
         };
         start <= end
             && !trace.results.is_empty()
             && waits(program, &flow.instructions[start..=end], WAIT_DEPTH)
-            && ((start..=end).any(is_kept) || decides_on_state(trace, &(start..=end)))
+            && ((start..=end).any(is_kept) || decides_on_state(trace, &(start..=end), &derived))
     })
 }
 
 /// Whether a loop tests a changed result, and then sets a flag or a counter that a later request uses.
-fn decides_on_state(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>) -> bool {
+fn decides_on_state(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>, derived: &BTreeSet<usize>) -> bool {
     let flow = trace.flow;
     let inside = |(at, step)| successors(at, step).into_iter().filter(|to| round.contains(to)).collect();
     let next: Vec<Vec<_>> = flow.instructions.iter().enumerate().map(inside).collect();
     let (iteration, mut chosen) = (Iteration::new(&next, *round.start(), *round.start()), BTreeSet::new());
     for place in round.clone() {
         let sources = || flow.operands[place].iter().flat_map(|sources| sources.iter());
-        if sources().any(|node| chosen.contains(node))
-            || next[place].len() > 1 && sources().any(|node| is_result(trace, round, *node, OPERATIONS_MAX))
-        {
+        if sources().any(|node| chosen.contains(node)) || next[place].len() > 1 && derived.contains(&place) {
             chosen.insert(place);
             chosen.extend(iteration.controlled_by(place));
         }
@@ -68,6 +65,36 @@ fn decides_on_state(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>) -> boo
     })
 }
 
+/// The nodes that depend on a changed result, and the objects of a round that a call or a store may fill with one.
+fn derived(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>) -> BTreeSet<usize> {
+    let (flow, mut found) = (trace.flow, trace.results.iter().copied().collect::<BTreeSet<_>>());
+    for place in 0..=*round.end() {
+        let from = match flow.instructions[..=place] {
+            // A comparison yields one of two constants.
+            [.., Instruction::Jump(_, other), _, Instruction::Jump(GOTO, end), _]
+                if (other, end) == (place, place + 1) =>
+            {
+                place - 3
+            }
+            _ => place,
+        };
+        let sources: Vec<_> =
+            (0..flow.operands[from].len()).flat_map(|slot| flow.operand(from, slot)).collect();
+        if sources.iter().any(|node| found.contains(node))
+            && (!matches!(flow.instructions[place], Instruction::Plain(IADD..=DSUB))
+                || is_quota(trace, round, place))
+        {
+            found.insert(place);
+            found.extend(
+                sources
+                    .into_iter()
+                    .filter(|node| round.contains(node) && is_object(&flow.instructions[*node])),
+            );
+        }
+    }
+    found
+}
+
 /// Whether any path from a place reads a variable before it assigns that.
 fn is_live(flow: &Flow<'_>, next: &[Vec<usize>], start: usize, variable: u16) -> bool {
     let (mut open, mut seen) = (vec![start], BTreeSet::new());
@@ -82,23 +109,17 @@ fn is_live(flow: &Flow<'_>, next: &[Vec<usize>], start: usize, variable: u16) ->
     false
 }
 
-/// Whether a node is the result of a changed callee, or is computed from one.
-fn is_result(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>, node: usize, operations: u32) -> bool {
-    let flow = trace.flow;
-    let from = match flow.instructions.get(..=node) {
-        None => return false,
-        Some([.., Instruction::Plain(IADD..=DSUB)]) if !is_quota(trace, round, node) => return false,
-        // A comparison yields one of two constants.
-        Some([.., Instruction::Jump(_, other), _, Instruction::Jump(GOTO, end), _])
-            if (*other, *end) == (node, node + 1) =>
-        {
-            node - 3
+/// Whether an instruction may make an object that can be changed.
+fn is_object(instruction: &Instruction) -> bool {
+    match instruction {
+        Instruction::Member(INVOKEVIRTUAL.., Member { descriptor, .. }) => {
+            descriptor.contains(")[") || descriptor.ends_with(';') && !descriptor.ends_with("/String;")
         }
-        _ => node,
-    };
-    let mut sources = (0..flow.operands[from].len()).flat_map(|slot| flow.operand(from, slot));
-    trace.results.contains(&node)
-        || operations > 0 && sources.any(|source| is_result(trace, round, source, operations - 1))
+        _ => matches!(
+            instruction,
+            Instruction::Type(..) | Instruction::Arrays(..) | Instruction::Number(NEWARRAY, _)
+        ),
+    }
 }
 
 /// A sum that the loop only adds to is a statistic, and one that a read gets as its offset is a position.

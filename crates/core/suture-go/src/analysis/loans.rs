@@ -35,11 +35,13 @@ pub(super) fn find(program: &Program<'_, '_>, body: &Body<'_>) -> Vec<Loan> {
 
 /// The size of the object that an argument points to. The standard library mostly gets buffers and messages.
 fn len(program: &Program<'_, '_>, body: &Body<'_>, call: usize, argument: Place) -> Option<u64> {
-    let (callee, _) = body.targets[call].filter(|(_, name)| !names::is_standard(name))?;
+    let (callee, name) =
+        body.targets[call].filter(|(_, name)| names::scans(name) || !names::is_standard(name))?;
     let (_, kind) =
         passing::typed(program, callee, false).into_iter().find(|(place, _)| *place == argument)?;
-    if let Some(element) =
-        kind.strip_prefix("[]").filter(|element| !["uint8", "interface {}"].contains(element))
+    if let Some(element) = kind
+        .strip_prefix("[]")
+        .filter(|element| names::scans(name) || !["uint8", "interface {}"].contains(element))
     {
         let length = *PASSED.iter().skip_while(|place| **place != argument).nth(1)?;
         let counts =

@@ -1,6 +1,8 @@
 //! Where a call leaves what it makes of an argument. All its results may depend on that, unless it only sends or receives.
 
-use iced_x86::Register;
+use std::collections::BTreeSet;
+
+use iced_x86::{Mnemonic, OpKind, Register};
 
 use super::arities::{ARGUMENTS, takes_result};
 use super::conventions::{FLOATS, result_registers, takes_floats};
@@ -74,6 +76,46 @@ impl CallSite<'_, '_> {
             self.program.receiver(self.function, self.site) == 1
                 && self.program.values(self.function).calls[&self.site].arguments[0] == [Source::Frame(*slot)]
         })
+    }
+
+    /// The slots of an object that it may fill. Its size is unknown, so these are the slots up to the next object
+    /// that the caller at most clears, and those that the callee is seen to write.
+    pub(super) fn members(&self, start: i64) -> BTreeSet<i64> {
+        let Self { program, function, site } = *self;
+        let graph = program.graph(function);
+        let accesses = || {
+            graph
+                .code
+                .iter()
+                .enumerate()
+                .filter_map(|(at, one)| Some((one, graph.slot(at).filter(|slot| *slot > start)?)))
+        };
+        let end = accesses()
+            .filter(|(one, _)| one.mnemonic() == Mnemonic::Lea)
+            .map(|(_, slot)| slot)
+            .min()
+            .unwrap_or(i64::MAX);
+        let mut found: BTreeSet<_> =
+            accesses().map(|(_, slot)| slot).filter(|slot| *slot < end).chain([start]).collect();
+        for (one, slot) in accesses() {
+            if one.op0_kind() == OpKind::Memory
+                && !matches!(one.mnemonic(), Mnemonic::Cmp | Mnemonic::Test)
+                && !one.op1_register().is_vector_register()
+                && one.try_immediate(1).ok() != Some(0)
+            {
+                found.remove(&slot);
+            }
+        }
+        let number = program.values(function).calls[&site]
+            .arguments
+            .iter()
+            .position(|value| value[..] == [Source::Frame(start)]);
+        if let Some((callee, number)) = program.local_callee(function, site).zip(number) {
+            let values = program.values(callee);
+            let stores = values.stores.iter().filter(|store| store.base.contains(&Source::Argument(number)));
+            found.extend(stores.map(|store| start.wrapping_add(store.offset)));
+        }
+        found
     }
 
     /// The slots whose addresses it gets, so that it may read or fill them.

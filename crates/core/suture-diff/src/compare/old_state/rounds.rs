@@ -9,6 +9,7 @@ use suture_change::control::Iteration;
 
 use super::arities::ARGUMENTS;
 use super::calls::CallSite;
+use super::conventions::FLOATS;
 use super::graph::Site;
 use super::library;
 use super::program::{Program, Wait};
@@ -43,8 +44,6 @@ struct History {
     is_total: bool,
     /// It has outlived the next call.
     has_returned: bool,
-    /// It is in an object that a callee may have filled, which is usually a buffer. It then only counts for branches.
-    is_assumed: bool,
 }
 
 /// Whether `site` is in a loop that waits for input, and the object behind the pointer is older than that loop.
@@ -144,7 +143,6 @@ impl<'a, 'd> Walk<'a, 'd> {
 
     fn is_carried(&mut self, output: Option<(i64, i64)>) -> bool {
         let graph = self.program.graph(self.function);
-
         let is_used =
             match output {
                 Some((start, offset)) => {
@@ -205,16 +203,15 @@ impl<'a, 'd> Walk<'a, 'd> {
         let graph = self.program.graph(self.function);
         let is_output = start == self.origin && matches!(first, Location::Slot(_));
         let history = History { is_total: start != self.origin, ..History::default() };
-        let mut open: Vec<_> = graph.next[start].iter().map(|site| (*site, first, history)).collect();
+        let mut open: Vec<_> =
+            graph.next[start].iter().map(|site| (*site, (first, false), history)).collect();
         let (mut seen, mut uses_total, mut is_position) = (FxHashSet::default(), false, false);
-        while let Some(state @ (site, location, mut history)) = open.pop() {
+        while let Some(state @ (site, (location, is_buffered), mut history)) = open.pop() {
             let (is_wait, is_inside) = (self.waits.contains(&site), self.round.contains(&site));
-            // `is_served` decides on the output itself, whose slot other calls may fill.
+            // `is_served` decides on an output itself, whose slot other calls may fill.
             if !seen.insert(state)
                 || is_wait
-                    && (history.is_assumed
-                        || is_output && location == first
-                        || self.reads_into(site, location))
+                    && (is_buffered || is_output && location == first || self.reads_into(site, location))
             {
                 continue;
             }
@@ -225,11 +222,7 @@ impl<'a, 'd> Walk<'a, 'd> {
             let is_later = history.has_waited
                 && (self.without[site] || history.has_returned && (is_used || offset.is_none()));
             let is_lent = || matches!(location, Location::Slot(slot) if self.lends(site, slot, offset));
-            if is_inside
-                && !history.is_assumed
-                && (is_later || self.fills_container(site))
-                && (is_used || is_lent())
-            {
+            if is_inside && (is_later || self.fills_container(site)) && (is_used || is_lent()) {
                 if !history.is_total {
                     return true;
                 }
@@ -246,9 +239,9 @@ impl<'a, 'd> Walk<'a, 'd> {
             history.has_returned |= site == self.origin
                 && (history.is_total || !is_output || matches!(location, Location::Register(..)));
             history.is_total |= adds;
-            let results = self.results(site, location, history);
-            for (location, history) in next.into_iter().map(|location| (location, history)).chain(results) {
-                open.extend(graph.next[site].iter().map(|site| (*site, location, history)));
+            let next = next.into_iter().map(|next| (next, is_buffered && next == location));
+            for next in next.chain(self.results(site, location, history)) {
+                open.extend(graph.next[site].iter().map(|site| (*site, next, history)));
             }
         }
         uses_total && !is_position
@@ -281,7 +274,8 @@ impl<'a, 'd> Walk<'a, 'd> {
         if graph.calls.contains_key(&site) {
             return match location {
                 Location::Register(register, _) => (
-                    ARGUMENTS.contains(&register),
+                    ARGUMENTS.contains(&register)
+                        || FLOATS.contains(&register) && self.may_take(site, location),
                     Vec::from_iter(PRESERVED.contains(&register).then_some(location)),
                 ),
                 Location::Slot(slot) => {
@@ -361,7 +355,8 @@ impl<'a, 'd> Walk<'a, 'd> {
     }
 
     /// Where a callee leaves what it makes of a value, or of the object that holds it.
-    fn results(&self, site: Site, location: Location, history: History) -> Vec<(Location, History)> {
+    /// The flag marks a buffer, which holds that only until the next wait.
+    fn results(&self, site: Site, location: Location, history: History) -> Vec<(Location, bool)> {
         let call = self.call(site);
         let is_taken = self.program.graph(self.function).calls.contains_key(&site)
             && match location {
@@ -387,11 +382,16 @@ impl<'a, 'd> Walk<'a, 'd> {
             }
             None => call.results().into_iter().map(|register| Location::Register(register, 0)).collect(),
         };
-        let outputs = call
-            .objects()
-            .into_iter()
-            .map(|slot| (Location::Slot(slot), History { is_assumed: true, ..history }));
-        results.into_iter().map(|result| (result, history)).chain(outputs).collect()
+        // The stores of other callees are known, and count where they are made.
+        let Self { program, function, .. } = *self;
+        let is_opaque = program.local_callee(function, site).is_none()
+            && !library::copies(program.callee(function, site));
+        let lasts = |slot| is_opaque && is_served(program, function, site, &[Source::Frame(slot)], 0);
+        let outputs =
+            call.objects().into_iter().filter(|slot| location != Location::Slot(*slot)).flat_map(|slot| {
+                call.members(slot).into_iter().map(Location::Slot).zip(std::iter::repeat(!lasts(slot)))
+            });
+        results.into_iter().map(|result| (result, false)).chain(outputs).collect()
     }
 
     /// The slot to which a call of `memcpy` copies another.

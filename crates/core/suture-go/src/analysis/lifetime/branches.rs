@@ -7,7 +7,7 @@ use suture_change::control::Iteration;
 
 use super::rounds::adds;
 use super::{Context, Search};
-use crate::analysis::body::Body;
+use crate::analysis::body::{Body, Origin};
 use crate::analysis::passing;
 use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
@@ -38,16 +38,21 @@ impl Search<'_, '_> {
                     || context.is_plain && body.origins(at, place).iter().all(|(made, _)| made.is_none())
             })
         };
-        let (mut branches, mut tested, mut seen) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-        self.is_used_later(function, used, &waits, &mut branches);
-        while let Some(branch) = branches.pop() {
-            if !tested.insert(branch) {
+        let (mut users, mut tested, mut seen) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        self.is_used_later(function, used, &waits, &mut users);
+        while let Some(user) = users.pop() {
+            if !tested.insert(user) {
                 continue;
             }
-            let steps = iteration.controlled_by(branch);
-            if steps.iter().any(is_stored)
-                || assigned(&body, branch, &steps, &serving).into_iter().any(|start| {
-                    seen.insert(start) && self.is_used_later(function, start, &waits, &mut branches)
+            let (is_kept, starts) = if matches!(body.steps[user].action, Action::Call | Action::Store) {
+                filled(&body, user, &serving)
+            } else {
+                let steps = iteration.controlled_by(user);
+                (steps.iter().any(is_stored), assigned(&body, user, &steps, &serving))
+            };
+            if is_kept
+                || starts.into_iter().any(|start| {
+                    seen.insert(start) && self.is_used_later(function, start, &waits, &mut users)
                 })
             {
                 return true;
@@ -74,13 +79,13 @@ impl Search<'_, '_> {
     }
 
     /// Whether the value that a step finds in a place is more than a statistic or a position after the next wait.
-    /// Adds the branches that test it before then.
+    /// Adds the branches that test it before then, and the calls and stores that get it.
     fn is_used_later(
         &self,
         function: Id,
         start: (usize, Place),
         waits: &[usize],
-        branches: &mut Vec<usize>,
+        users: &mut Vec<usize>,
     ) -> bool {
         let (body, serving) = (self.analysis.body(function), self.analysis.serving(function));
         let (mut open, mut seen, mut is_used) = (vec![(start, false)], FxHashSet::default(), false);
@@ -102,7 +107,12 @@ impl Search<'_, '_> {
                     // A conditional move only passes its operands on.
                     let passes = adds(step) || place != Place::Flags && step.reads.contains(&Place::Flags);
                     is_used |= is_later && !passes;
-                    branches.extend((!is_later && body.next[at].len() > 1).then_some(at));
+                    users.extend(
+                        (!is_later
+                            && (body.next[at].len() > 1
+                                || matches!(step.action, Action::Call | Action::Store)))
+                        .then_some(at),
+                    );
                     places.extend(&step.writes);
                     // Without a signature, the uses show which registers hold results.
                     if body.is_indirect(at) && !waits.contains(&at) {
@@ -117,6 +127,31 @@ impl Search<'_, '_> {
         }
         is_used
     }
+}
+
+/// Whether a call decodes into an object that is older than the loop, and where the newer ones are that it or a store may fill.
+fn filled(body: &Body<'_>, call: usize, serving: &BTreeSet<usize>) -> (bool, Vec<(usize, Place)>) {
+    let (name, step) = (body.callee(call), &body.steps[call]);
+    let decodes = names::scans(name) || name.ends_with("Decoder).Decode") || name.ends_with(".Unmarshal");
+    let arguments = match step.pointer {
+        _ if body.is_indirect(call) => PASSED.to_vec(),
+        Some((base, _)) => vec![base],
+        None => step.reads.clone(),
+    };
+    let is_new = |(made, _): &Origin| made.is_some_and(|at| serving.contains(&at));
+    let lent: Vec<_> = arguments.iter().flat_map(|argument| body.lent(call, *argument)).collect();
+    let pointers = arguments.iter().chain(&lent).flat_map(|place| body.origins(call, *place));
+    let (new, old): (Vec<_>, Vec<_>) =
+        pointers.filter(|(made, _)| made.is_some_and(|at| body.allocates(at))).partition(is_new);
+    let holders = new.into_iter().flat_map(|object| {
+        body.places(object.0, object.1).filter(move |place| body.origins(call, *place) == [object])
+    });
+    let members = lent.iter().copied().filter(|slot| body.origins(call, *slot).iter().all(is_new));
+    let places = holders.chain(members).filter(|place| !body.overwrites(call, *place));
+    (
+        decodes && !old.is_empty(),
+        places.flat_map(|place| body.next[call].iter().map(move |to| (*to, place))).collect(),
+    )
 }
 
 /// The steps that follow those which a branch controls, each with a place whose value depends on the path.
