@@ -76,7 +76,7 @@ pub(crate) struct SearchArgs {
     #[arg(long, hide_short_help = true)]
     pub(crate) new_releases: bool,
 
-    /// Use none of the recipes that come with Suture, which are model-labelled
+    /// Use none of the recipes that come with Suture, which a language model wrote and nobody has reviewed
     #[arg(long, hide_short_help = true)]
     pub(crate) own_recipes_only: bool,
 
