@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use suture_test_support::foreign;
 
 use crate::effort::{repeats, stride};
-use crate::shared_builds;
+use crate::shared_builds::{self, Inputs};
 use crate::support::{LONG, Pair, Ran, Target, finish, root, run};
 use crate::surroundings::until;
 
@@ -72,8 +72,13 @@ fn cases(version: &str, flags: &str) -> Pair {
         (cd source && eval "$build" && cp cases ../stock)
         "$SUTURE" --json build --source source --patch fix --run "$build" --artifact cases --keep . -o cases.delta > report.json"#
     );
+    let inputs = Inputs::new(include_str!("go.rs"))
+        .version(&mut shell(root(), version, "go version"))
+        .program("gcc")
+        .program(env!("CARGO_BIN_EXE_suture"))
+        .sources(&root().join("fixtures/go"), "");
     Pair::kept(
-        shared_builds::copy_of(&["go", version, flags], |directory| {
+        shared_builds::copy_of(&["go", version, flags], &inputs, |directory| {
             run(&mut shell(directory, version, &script));
         }),
         "cases",

@@ -16,7 +16,7 @@ use std::process::Command;
 
 use suture_test_support::foreign;
 
-use crate::shared_builds;
+use crate::shared_builds::{self, Inputs};
 use crate::support::{Pair, Target, root, run};
 
 /// The `java` of the machine, and the oldest that Suture patches.
@@ -35,7 +35,10 @@ fn java(version: &str) -> PathBuf {
 /// Makes the jars `app.old.jar` and `app.new.jar` of both sides of each `«…|…»`. Each `// PACKAGE/CLASS` begins a file,
 /// which is a resource if its name has a dot.
 fn jars(source: &str, release: u8) -> Pair {
-    let directory = shared_builds::copy_of(&[source, &release.to_string()], |directory| {
+    let inputs = Inputs::new(include_str!("jvm.rs"))
+        .program("javac")
+        .sources(&root().join("fixtures/jvm/Shell.java"), "");
+    let directory = shared_builds::copy_of(&[source, &release.to_string()], &inputs, |directory| {
         for (side, name) in ["old", "new"].into_iter().enumerate() {
             let parts = source.split(['«', '»']).enumerate();
             let text: String = parts

@@ -12,7 +12,7 @@ use suture_host::engine::live::applied::Applied;
 use suture_process::TargetProcess;
 use tempfile::TempDir;
 
-use crate::shared_builds;
+use crate::shared_builds::{self, Inputs};
 
 /// Longer than any answer takes on the slowest machine: a target that is silent for so long has
 /// stopped working.
@@ -70,13 +70,26 @@ pub(crate) fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."))
 }
 
+/// Options with a path name further files, or make the build unique to one test. Such a build isn't shared.
+fn built(sources: &[&str], options: &str, inputs: &Inputs, build: impl FnOnce(&Path)) -> TempDir {
+    if options.contains('/') {
+        return shared_builds::private(build);
+    }
+    shared_builds::copy_of(&[sources, &[options]].concat(), inputs, build)
+}
+
 impl Pair {
     /// Compiles `fixtures/SOURCE` with `compiler` (a command with its options) twice: as it is, and
     /// with `-DFIX`.
     pub(crate) fn build(source: &str, compiler: &str) -> Self {
         let path = root().join("fixtures").join(source);
         let stem = path.file_stem().expect("a name").to_string_lossy();
-        let directory = shared_builds::copy_of(&[source, compiler], |directory| {
+        let inputs = Inputs::new(include_str!("support.rs"))
+            .program(compiler.split_whitespace().next().expect("a compiler"))
+            .sources(&path, "")
+            .sources(path.parent().expect("a directory"), ".h")
+            .sources(&root().join("hooks/include"), "");
+        let directory = built(&[source], compiler, &inputs, |directory| {
             for (which, define) in [("old", None), ("new", Some("-DFIX"))] {
                 let output = directory.join(format!("{stem}.{which}"));
                 run(compilation(compiler, &output, &path).args(FLAGS).args(define).args(["-pthread", "-lm"]));
@@ -101,8 +114,14 @@ impl Pair {
 
     /// The same, with a crate that it uses and that has the fix as well.
     pub(crate) fn build_crates(source: &str, used: Option<&str>, options: &str) -> Self {
-        let recipe = [source, used.unwrap_or_default(), options];
-        let directory = shared_builds::copy_of(&recipe, |directory| {
+        let sources: Vec<_> = [source].into_iter().chain(used).collect();
+        let inputs = Inputs::new(include_str!("support.rs"))
+            .version(Command::new("rustc").arg("-vV"))
+            .program("cc")
+            .sources(&root().join("hooks/src"), "");
+        let inputs =
+            sources.iter().fold(inputs, |inputs, own| inputs.sources(&root().join("fixtures").join(own), ""));
+        let directory = built(&sources, options, &inputs, |directory| {
             Self::compile_crates(directory, source, used, options);
         });
         let [old, new, delta] = ["old", "new", "fixture.delta"].map(|name| directory.path().join(name));
