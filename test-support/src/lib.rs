@@ -2,6 +2,8 @@
 #![forbid(unsafe_code)]
 #![allow(clippy::missing_panics_doc, reason = "a panic fails the calling test")]
 
+pub mod serving_loops;
+
 mod foreign;
 mod program;
 mod transcript;

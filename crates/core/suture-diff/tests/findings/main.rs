@@ -8,5 +8,6 @@ mod many_units;
 mod mutants;
 mod owned;
 mod same_names;
+mod serving_loops;
 mod touched;
 mod types;
