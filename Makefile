@@ -9,7 +9,7 @@ export PROFILE ?= dev
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
 .PHONY: help try demo check test test-all deep bench lint package setup
-.PHONY: build-tests clippy style lint-scripts lint-dependencies clean-cache
+.PHONY: build-tests warm-go clippy style lint-scripts lint-dependencies clean-cache
 .DEFAULT_GOAL := help
 
 include demo/demos.mk benches/benches.mk scripts/deep.mk
@@ -59,6 +59,9 @@ help: ## this list
 
 build-tests:
 	$(CARGO) test --profile $(PROFILE) --workspace --no-run --quiet
+
+warm-go:
+	@scripts/warm-go
 
 clippy:
 	$(CARGO) clippy --workspace --all-targets --quiet -- -D warnings
