@@ -8,7 +8,7 @@ export PROFILE ?= dev
 # Where `make setup` puts clippy and rustfmt if rustup can't add them.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 
-.PHONY: help try demo check test test-all deep bench lint package setup
+.PHONY: help try demo check changed test test-all deep bench lint package setup
 .PHONY: build-tests warm-go clippy style lint-scripts lint-dependencies clean-cache
 .DEFAULT_GOAL := help
 
@@ -32,6 +32,9 @@ demo: $(call selected,$(DEMOS)) ## patches a stock redis under load; NAME=etcd r
 
 check: style ## format, lints, tidiness, and the fastest tests; installs nothing
 	@scripts/test-basic '^([^:]*|.*::(bin/.*|agent|cli|operation))\t'
+
+changed: ## the tests that your unpushed changes affect; needs what `make test-all` installs
+	@scripts/test-changed
 
 test: ## the tests that need only Rust and a C compiler; needs no root, and installs nothing
 	@scripts/test-basic

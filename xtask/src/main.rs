@@ -3,7 +3,9 @@
 //! - `cargo xtask tidy` checks the rules that a compiler can't: layers, module cycles, the pure
 //!   core, the place of `unsafe`, file lengths, links and wording.
 //! - `cargo xtask withdrawn` finds dependencies whose version was yanked.
+//! - `cargo xtask changed FILE...` prints a filter for the tests that these files affect.
 
+mod changed;
 mod cycles;
 mod documents;
 mod seam;
@@ -19,8 +21,12 @@ fn main() -> ExitCode {
     match std::env::args().nth(1).as_deref() {
         Some("tidy") => report(tidy::check(&root)),
         Some("withdrawn") => report(withdrawn::check(&root)),
+        Some("changed") => {
+            let files: Vec<_> = std::env::args().skip(2).collect();
+            report(changed::filter(&root, &files).inspect(|filter| println!("{filter}")).map(|_| Vec::new()))
+        }
         _ => {
-            eprintln!("usage: cargo xtask tidy | withdrawn");
+            eprintln!("usage: cargo xtask tidy | withdrawn | changed FILE...");
             ExitCode::from(2)
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::source::{self, Source, find};
-use crate::{cycles, documents, seam};
+use crate::{changed, cycles, documents, seam};
 
 /// Most lines of code in a file, tests at its end not counted.
 const FILE_LINES_MAX: usize = 500;
@@ -30,7 +30,7 @@ const EMPTY_NAMES: [&str; 4] = ["manager", "common", "util", "helper"];
 
 /// Returns all violations, one line each.
 pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
-    let mut findings = Vec::new();
+    let mut findings = changed::check(root)?;
     let manifests = source::files(root, "Cargo.toml")?;
     findings.extend(directions(&manifests));
     findings.extend(manifests.iter().flat_map(versions));
@@ -56,8 +56,10 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
 /// system crates. A crate's folder is its layer. `suture-host` is above the other system crates, and
 /// `suture-os` below them.
 fn directions(manifests: &[Source]) -> Vec<String> {
-    let layers: BTreeMap<&str, Layer> =
-        manifests.iter().filter_map(|manifest| Some((name(manifest)?, Layer::of(&manifest.path)?))).collect();
+    let layers: BTreeMap<&str, Layer> = manifests
+        .iter()
+        .filter_map(|manifest| Some((name(&manifest.text)?, Layer::of(&manifest.path)?)))
+        .collect();
     let check = |manifest: &Source| -> Vec<String> {
         let Some(own) = Layer::of(&manifest.path) else { return Vec::new() };
         let dependencies = manifest.text.split("[dev-dependencies]").next().unwrap_or_default();
@@ -103,8 +105,9 @@ impl Layer {
     }
 }
 
-fn name(manifest: &Source) -> Option<&str> {
-    let line = manifest.text.lines().find_map(|line| line.strip_prefix("name = \""))?;
+/// The name of the package in the text of a manifest.
+pub(crate) fn name(manifest: &str) -> Option<&str> {
+    let line = manifest.lines().find_map(|line| line.strip_prefix("name = \""))?;
     line.strip_suffix('"')
 }
 
