@@ -1,5 +1,5 @@
 # The long checks. `make deep NAME=pause` makes `test-pause`, and the first one is the default.
-DEEP_CHECKS := test-slow test-pause test-dashboard test-chain lint-chain real short-way recipes kernels try-install \
+DEEP_CHECKS := test-slow test-share test-pause test-dashboard test-chain lint-chain real short-way recipes kernels try-install \
   try-service try-deploy properties differential rollouts model sim mutants fleet-kills soak fuzz fuzz-stable docs
 .PHONY: $(DEEP_CHECKS)
 
@@ -11,7 +11,7 @@ test-slow: setup ## the slow tests that CI leaves out, the drills on ZooKeeper, 
 	@SUTURE_TEST_EVERY_CALL=1 scripts/test --test livepatch
 	$(CARGO) test --profile $(PROFILE) --workspace --doc --quiet
 	@$(MAKE) --no-print-directory docs lint-chain test-chain
-	@$(MAKE) --no-print-directory differential SEEDS=0..96
+	@$(MAKE) --no-print-directory differential
 	@demo/run --short
 	@demo/run --agent
 	@demo/run --zookeeper good-patch bad-patch
@@ -20,6 +20,9 @@ test-slow: setup ## the slow tests that CI leaves out, the drills on ZooKeeper, 
 	@demo/run --redis-cluster good-patch
 	@demo/run --corosync good-patch near-timeout
 	@PATCHES='frame-length bad-lag bad-fork reserved-keys' demo/run --drill good-patch slow-patch forking-patch partition rule-activation
+
+test-share: setup ## the twentieth of the slow tests that CI runs for this commit; SHARE=1 to 20 selects another
+	@scripts/test-deep-share
 
 test-pause: setup ## the tests that stop processes, with the program as it is shipped
 	@PROFILE=release scripts/test --test livepatch --test cli
@@ -63,8 +66,8 @@ try-deploy: setup package ## runs the tarball on Debian 11 and 13, and builds an
 properties: ## the property tests of policy, agent and cases with 2,000 cases each (some minutes)
 	PROPTEST_CASES=2000 $(CARGO) test --release --package suture-policy --package suture-agent --package suture-case
 
-differential: setup ## compares generated services in C, Go and Java, once patched, with their fixed builds (hours); SEEDS=0..1000
-	DIFFERENTIAL_SEEDS=$(or $(SEEDS),0..1000) $(CARGO) test --profile $(PROFILE) --workspace --test livepatch differential -- --show-output
+differential: setup ## compares generated services in C, Go and Java, once patched, with their fixed builds, with three seeds for each shape of fix; SEEDS=0..1000 takes hours
+	DIFFERENTIAL_SEEDS=$(or $(SEEDS),3) $(CARGO) test --profile $(PROFILE) --workspace --test livepatch differential -- --show-output
 
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults

@@ -3,7 +3,8 @@
 //! The rule: a patched process answers as the fixed build does. Otherwise Suture refuses, or reports the
 //! process as not protected, and no answer is worse than before.
 //!
-//! `DIFFERENTIAL_SEEDS=0..1000` selects the services, and `DIFFERENTIAL_SUTURE` another program to test.
+//! `DIFFERENTIAL_SEEDS` selects the services: a range such as `0..1000`, or a number of seeds for each shape.
+//! `DIFFERENTIAL_SUTURE` selects another program to test.
 
 mod c;
 mod go;
@@ -113,7 +114,8 @@ fn seeds(stride: usize) -> StepBy<Range<u64>> {
         return (stride as u64 - 1..SHAPES.len() as u64).step_by(stride);
     };
     let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    range.expect("DIFFERENTIAL_SEEDS is a range such as 0..1000").step_by(1)
+    let range = range.or_else(|| Some(0..text.parse::<u64>().ok()? * SHAPES.len() as u64));
+    range.expect("DIFFERENTIAL_SEEDS is a range such as 0..1000, or a number of seeds for each shape").step_by(1)
 }
 
 fn check(language: &dyn Language, stride: usize) {
