@@ -66,7 +66,8 @@ impl Tree {
             }
         }
         let manifests = files.iter().filter(|path| path.ends_with("/Cargo.toml")).map(|path| read(path));
-        let packages = manifests.filter_map(|text| crate::tidy::name(&text).map(str::to_owned)).collect();
+        let packages =
+            manifests.filter_map(|text| crate::source::package_name(&text).map(str::to_owned)).collect();
         let mut end_to_end = BTreeSet::new();
         for path in &files {
             let Some((suite, name)) = suite_and_name(path) else { continue };

@@ -35,6 +35,12 @@ pub(crate) fn find(file: &Source, words: &[&str], rule: &str) -> Vec<String> {
         .collect()
 }
 
+/// The name of the package in the text of a manifest.
+pub(crate) fn package_name(manifest: &str) -> Option<&str> {
+    let line = manifest.lines().find_map(|line| line.strip_prefix("name = \""))?;
+    line.strip_suffix('"')
+}
+
 /// All files below the folders of the workspace whose name ends like this.
 pub(crate) fn files(root: &Path, ending: &str) -> Result<Vec<Source>, String> {
     let mut found = Vec::new();

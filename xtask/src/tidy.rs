@@ -58,7 +58,7 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
 fn directions(manifests: &[Source]) -> Vec<String> {
     let layers: BTreeMap<&str, Layer> = manifests
         .iter()
-        .filter_map(|manifest| Some((name(&manifest.text)?, Layer::of(&manifest.path)?)))
+        .filter_map(|manifest| Some((source::package_name(&manifest.text)?, Layer::of(&manifest.path)?)))
         .collect();
     let check = |manifest: &Source| -> Vec<String> {
         let Some(own) = Layer::of(&manifest.path) else { return Vec::new() };
@@ -103,12 +103,6 @@ impl Layer {
         }
         other < self || (self == other && self != Self::System)
     }
-}
-
-/// The name of the package in the text of a manifest.
-pub(crate) fn name(manifest: &str) -> Option<&str> {
-    let line = manifest.lines().find_map(|line| line.strip_prefix("name = \""))?;
-    line.strip_suffix('"')
 }
 
 /// Versions are in one place for each workspace, its `[workspace.dependencies]`. `demo/chain` is a

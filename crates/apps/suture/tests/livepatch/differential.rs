@@ -115,7 +115,9 @@ fn seeds(stride: usize) -> StepBy<Range<u64>> {
     };
     let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
     let range = range.or_else(|| Some(0..text.parse::<u64>().ok()? * SHAPES.len() as u64));
-    range.expect("DIFFERENTIAL_SEEDS is a range such as 0..1000, or a number of seeds for each shape").step_by(1)
+    range
+        .expect("DIFFERENTIAL_SEEDS is a range such as 0..1000, or a number of seeds for each shape")
+        .step_by(1)
 }
 
 fn check(language: &dyn Language, stride: usize) {
