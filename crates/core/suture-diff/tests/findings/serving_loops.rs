@@ -16,7 +16,8 @@ fn old_state(compiler: &str, flags: &str, file: &str, sources: &[String; 2]) -> 
     let sections = builds.each_ref().map(|build| DebugSections::load(build).unwrap());
     let [old, new] = sections.each_ref().map(|sections| DebugInfo::new(sections).unwrap());
     let debug = Debug { old: Some(&old), new: Some(&new) };
-    let report = compare(&builds[0], &builds[1], debug, &Options::default()).report;
+    let options = Options { names: ("p".to_owned(), "p".to_owned()), ..Options::default() };
+    let report = compare(&builds[0], &builds[1], debug, &options).report;
     assert!(report.refusals.is_empty(), "{compiler}: {:?}", report.refusals);
     format!("{:?}", report.already_run)
 }
