@@ -123,9 +123,20 @@ pub fn groups(daemon: &Daemon) -> Groups {
     Groups { role, found }
 }
 
-/// Whether a daemon may be a member of a consensus group, with or without a preset.
-pub fn is_member(daemon: &Daemon, running: &[Running]) -> bool {
-    !groups(&daemon.clone().linking(running.iter().map(|running| &running.service))).is_empty()
+/// Whether one of these processes may be a member of a consensus group, with or without a preset.
+///
+/// Each is asked in its own network. If that can't be entered, a server with a preset counts as a member.
+pub fn is_member(name: &str, pids: &[i32], running: &[Running]) -> bool {
+    let mut networks = BTreeMap::<_, Vec<_>>::new();
+    for pid in pids {
+        networks.entry(crate::namespaces::network(*pid)).or_default().push(*pid);
+    }
+    networks.values().any(|pids| {
+        let ask = || {
+            !groups(&describe(name, pids).linking(running.iter().map(|running| &running.service))).is_empty()
+        };
+        if is_apart(pids) { suture_signals::inside(pids[0], ask).unwrap_or_else(|_| ask()) } else { ask() }
+    })
 }
 
 /// One list of guesses for each group. Only a sentinel is in several.

@@ -309,10 +309,12 @@ impl Request<'_> {
             refusals,
             is_retried,
         };
-        let member =
-            finding.daemons().into_iter().find(|own| !self.members && daemons::is_member(own, running));
-        let grouped = member.map(|own| {
-            format!("{} may be in a consensus group, whose quorum margin only `suture propose` protects; --members patches it anyway", own.name)
+        let member = finding
+            .processes
+            .iter()
+            .find(|(name, pids)| !self.members && daemons::is_member(name, pids, running));
+        let grouped = member.map(|(name, _)| {
+            format!("{name} may be in a consensus group, whose quorum margin only `suture propose` protects; --members patches it anyway")
         });
         let mut tried = BTreeSet::new();
         for (target, step) in finding

@@ -56,6 +56,9 @@ pub fn check(group: &GroupSettings) -> Result<(), Error> {
 pub fn has_peers(group: &GroupSettings) -> Result<bool, String> {
     match discover(group) {
         Err(why) if [zookeeper::ALONE, nats::ALONE, kraft::ALONE].contains(&why.as_str()) => Ok(false),
+        Err(_) if matches!(&group.preset, Some(GroupPreset::Nats(site)) if nats::greets_alone(site, group.timeout)) => {
+            Ok(false)
+        }
         answer => answer.map(|own| own.peers.len() > 1),
     }
 }

@@ -174,7 +174,9 @@ impl Request<'_> {
         command: Option<&str>,
     ) -> Result<Table, String> {
         let described = daemons::describe(&running.service.name, &running.pids);
-        if daemons::is_member(&described, all) && (!self.members || running.pids.len() > 1) {
+        if daemons::is_member(&running.service.name, &running.pids, all)
+            && (!self.members || running.pids.len() > 1)
+        {
             return Err("it may be in a consensus group, whose quorum margin only `suture propose` protects; --members restarts a single member anyway".to_owned());
         }
         let mut rule = rule("*", &[described]);

@@ -231,10 +231,7 @@ fn has_member(pids: &[i32], settings: Option<&Settings>) -> bool {
     let (stated, running) = (settings.map(Settings::consensus).unwrap_or_default(), software::services(pids));
     let has_groups = settings.is_some_and(|settings| !settings.groups.is_empty());
     daemons::by_name(pids).iter().any(|(name, pids)| {
-        stated
-            .get(name)
-            .copied()
-            .unwrap_or_else(|| has_groups || daemons::is_member(&daemons::describe(name, pids), &running))
+        stated.get(name).copied().unwrap_or_else(|| has_groups || daemons::is_member(name, pids, &running))
     })
 }
 

@@ -3,6 +3,7 @@
 //! Only the leader lists the members. A follower knows their number, the leader, and its own routes.
 
 use std::collections::BTreeSet;
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -24,6 +25,9 @@ const UNREACHED: &str = "unreached";
 /// list has each of them, and a move must be safe under that list too.
 const REMOTE: &str = "remote";
 
+/// The longest `INFO` line that is read. A cluster's lists the URLs of its servers.
+const GREETING_BYTES_MAX: u64 = 1 << 16;
+
 /// The pages of a server.
 #[derive(Debug)]
 pub struct Pages {
@@ -44,6 +48,25 @@ pub(super) fn discover(site: &Website, timeout: Duration) -> Result<Membership, 
     let page = |name| own.json(name).map(|(_, json)| json);
     let is_healthy = own.json("healthz")?.0.is_success();
     membership(&Pages { server: page("varz")?, jetstream: page("jsz")?, routes: page("routez")?, is_healthy })
+}
+
+/// Whether the URL has the client port of a server without a cluster, which may have no monitoring port to ask.
+pub(super) fn greets_alone(site: &Website, timeout: Duration) -> bool {
+    let greeting = || {
+        let stream = crate::probes::connect(site.url.strip_prefix("http://")?, timeout).ok()?;
+        stream.set_read_timeout(Some(timeout)).ok()?;
+        BufReader::new(stream.take(GREETING_BYTES_MAX)).lines().next()?.ok()
+    };
+    greeting().is_some_and(|line| is_alone(&line))
+}
+
+/// Since 2.2, which added `headers`, a server names its cluster to each client, also if it only has gateways or leaf remotes.
+fn is_alone(greeting: &str) -> bool {
+    let info = greeting.strip_prefix("INFO ").and_then(|json| serde_json::from_str::<Value>(json).ok());
+    // Only the port for clients tells them their own address.
+    info.is_some_and(|info| {
+        info["headers"].is_boolean() && info["client_ip"].is_string() && info["cluster"].is_null()
+    })
 }
 
 /// Reads the pages.

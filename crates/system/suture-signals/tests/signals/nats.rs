@@ -1,7 +1,7 @@
 //! Real NATS servers with JetStream: 2.9 of the machine, and a later version built from its Go module.
 
 use nix::sys::signal::Signal;
-use suture_signals::groups::{discover, voting_state};
+use suture_signals::groups::{discover, has_peers, voting_state};
 
 use crate::rig::{Daemon, common_identity, go_program, member, ports, sees, until, votes};
 
@@ -29,6 +29,7 @@ fn freeze_and_loss(program: &str) {
     assert_eq!(whole(leader).peers.keys().collect::<Vec<_>>(), ["n0", "n1", "n2"]);
     assert_eq!((whole(first).member, whole(first).peers["others"].power), (format!("n{first}"), 1));
     assert_eq!(common_identity(&groups), " c");
+    assert!(has_peers(&member(&format!("preset = 'nats'; url = 'http://{host}:{port}'"))).is_err());
     assert!(voting_state(&groups[first]).unwrap()[0].join("_meta_").is_dir());
 
     servers[first].as_ref().unwrap().signal(Signal::SIGSTOP);
@@ -45,6 +46,14 @@ fn freeze_and_loss(program: &str) {
 #[test]
 fn nats_2_9() {
     freeze_and_loss("/usr/sbin/nats-server");
+}
+
+#[test]
+fn nats_2_9_without_a_cluster_needs_no_monitoring_port() {
+    let (host, port) = ports();
+    let _server = Daemon::start(&format!("/usr/sbin/nats-server -a {host} -p {port}"), "");
+    let clients = member(&format!("preset = 'nats'; url = 'http://{host}:{port}'"));
+    assert!(!until(|| has_peers(&clients).ok()));
 }
 
 #[test]
