@@ -44,6 +44,9 @@ pub struct Recipe {
     /// Why these versions lack the vulnerability.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_affected: Option<String>,
+    /// The later line of Go that has added the vulnerable code, which no backport from a point release brings along.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub introduced: Option<String>,
     /// Why no live patch closes the vulnerability.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needs_restart: Option<String>,
@@ -131,6 +134,15 @@ impl Recipe {
         if !self.fixed.iter().all(is_later) {
             return Err("`fixed` must be a version after those of `serves`".to_owned());
         }
+        let is_line = |first: &String| {
+            self.component == "stdlib"
+                && self.not_affected.is_some()
+                && first.ends_with(".0")
+                && is_later(first)
+        };
+        if !self.introduced.iter().all(is_line) {
+            return Err("`introduced` needs `not_affected`, and must be the first release of a later line of Go, such as \"1.24.0\"".to_owned());
+        }
         if self.hook.is_some()
             && (self.hook().is_none() || self.ecosystem() != "Go" || self.component == "stdlib")
         {
@@ -163,6 +175,11 @@ impl Recipe {
         let contains =
             |range: &Releases| self.is_in_order(&range.from, version) && self.is_in_order(version, &range.to);
         self.component.eq_ignore_ascii_case(component) && self.serves.iter().any(contains)
+    }
+
+    /// Whether its `not_affected` holds for a program with ports from this release.
+    pub fn holds_with(&self, component: &str, release: &str) -> bool {
+        self.introduced.is_some() || self.serves(component, release)
     }
 
     /// The directory and the name of its hook.

@@ -227,8 +227,10 @@ impl<'a> History<'a> {
         let mut running = self.impacts(from, &mut matches.gaps);
         for (id, impact) in &mut running {
             // A recipe speaks only for the versions that it serves, which a patch may have left.
-            let is_raised = file.raised.iter().any(|raised| raised.name == from.name);
-            let recipe = self.advisories.recipe(id, from).filter(|_| !is_raised);
+            let raised = || file.raised.iter().filter(|raised| raised.name == from.name);
+            let holds =
+                |recipe: &&Recipe| raised().all(|raised| recipe.holds_with(&from.name, &raised.version));
+            let recipe = self.advisories.recipe(id, from).filter(holds);
             let stated = recipe.and_then(|recipe| Some(recipe.attributed(recipe.not_affected.as_ref()?)));
             if let Some(why) = self
                 .exclusion(id, from, file.linked.as_ref())
@@ -337,7 +339,7 @@ impl<'a> History<'a> {
         };
         // A release beyond the versions that a recipe calls unaffected may bring that vulnerability.
         let is_sound = packages().all(agrees)
-            && hazards.recipes.iter().all(|recipe| recipe.serves(&from.name, &release))
+            && hazards.recipes.iter().all(|recipe| recipe.holds_with(&from.name, &release))
             && !packages().any(|package| package.begins_with(&release))
             && !hazards.begins_with(&release);
         let imports = || packages().flat_map(|package| &package.imports);

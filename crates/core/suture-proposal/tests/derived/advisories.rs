@@ -154,3 +154,28 @@ fn a_release_is_backported_only_if_it_is_known_to_have_made_the_fix_and_no_vulne
         assert_eq!((&*fix.version, fix.release.as_deref()), (version, release));
     }
 }
+
+#[test]
+fn a_feature_of_a_later_line_of_go_comes_with_no_backport() {
+    let all = [1, 2].map(|number| {
+        let mut own = advisory(number, "introduced=0 fixed=1.25.8");
+        own["affected"][0]["package"]["name"] = json!("stdlib");
+        own
+    });
+    let go = |version| Component { name: "stdlib".into(), ..module(version) };
+    let judged = |key: &str| {
+        let text = format!(
+            "version = 1\nadvisory = 'CVE-2099-0001'\ncomponent = 'stdlib'\nserves = ['1.23.0..1.23.99']\n\
+             author = 'a test'\nnot_affected = 'It lacks the feature.'\n{key}"
+        );
+        let mut advisories = index(&all);
+        advisories.add_recipe(suture_advisory::recipe::Recipe::parse(&text)?);
+        let patched = LoadedFile { raised: vec![go("1.24.13")], ..LoadedFile::default() };
+        let [before, after] =
+            [LoadedFile::default(), patched].map(|file| advisories.matches("Go", &go("1.23.11"), &file));
+        let is_backported = before.steps[0].fixes["CVE-2099-0002"].release.is_some();
+        Ok::<_, String>([is_backported, matches!(after.findings[0].impact, Impact::NotAffected(_))])
+    };
+    assert_eq!([judged(""), judged("introduced = '1.24.0'")], [Ok([false; 2]), Ok([true; 2])]);
+    assert!(judged("introduced = '1.24.12'").unwrap_err().contains("first release"));
+}

@@ -5,6 +5,7 @@ mod candidate;
 mod hooks;
 mod layout;
 mod merge;
+mod outline;
 mod reach;
 mod source;
 mod testing;
@@ -19,7 +20,7 @@ use suture_advisory::recipe::Take;
 use suture_delta::report::Report;
 use suture_text::page::counted;
 
-use self::candidate::Candidate;
+use self::candidate::{Candidate, Span};
 use self::merge::Merger;
 use self::trees::Trees;
 use super::recipe::Recipe;
@@ -60,7 +61,6 @@ impl<'a> GoFixes<'a> {
         let (mut trees, mut announced) = (Trees::new(recipe, source), BTreeSet::new());
         let (mut options, mut settled, mut git) = (Vec::new(), Vec::new(), Repositories::default());
         let (mut lacks_source, mut compared) = (vec![false; fixes.len()], candidate::Compared::new());
-        let newest_go = candidate::newest_go(recipe.info.toolchain(), fixes);
         for ((module, fix), lacks_source) in fixes.iter().zip(&mut lacks_source) {
             if announced.insert((module, &fix.version)) {
                 on_step(&format!("fetching {module} {}", fix.version));
@@ -73,7 +73,7 @@ impl<'a> GoFixes<'a> {
                     &mut compared,
                     module,
                     fix,
-                    newest_go.as_deref(),
+                    Span::of(fix, fixes).filter(|_| module == "stdlib").as_ref(),
                     &mut git,
                     lacks_source,
                 )

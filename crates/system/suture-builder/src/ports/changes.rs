@@ -69,17 +69,31 @@ pub(crate) fn take_of<'p>(releases: Option<Releases>, files: impl Iterator<Item 
     Take { releases, commit: None, files }
 }
 
+/// Merges the change of a file from the second content to the third into the first. `None` if they conflict.
+pub(crate) type Merge = fn(&Path, [&Content; 3]) -> Result<Option<Content>, BuildError>;
+
 /// The changes of the running version that one fix has made so far.
 pub(crate) struct Port<'a> {
     upstream: &'a mut dyn Upstream,
     running: PathBuf,
     changes: Changes,
     tests: Vec<TestFile>,
+    merge: Merge,
 }
 
 impl<'a> Port<'a> {
     pub(crate) fn new(upstream: &'a mut dyn Upstream) -> Result<Self, BuildError> {
-        Ok(Self { running: upstream.tree(None)?, upstream, changes: Changes::new(), tests: Vec::new() })
+        Self::merging(upstream, |_, sides| Merges::default().merge(sides))
+    }
+
+    pub(crate) fn merging(upstream: &'a mut dyn Upstream, merge: Merge) -> Result<Self, BuildError> {
+        Ok(Self {
+            running: upstream.tree(None)?,
+            upstream,
+            changes: Changes::new(),
+            tests: Vec::new(),
+            merge,
+        })
     }
 
     pub(crate) fn of_recipe(
@@ -174,7 +188,7 @@ impl<'a> Port<'a> {
     fn merge(&mut self, changes: Changes, origin: &str) -> Result<(), BuildError> {
         let mut merged = Vec::new();
         for (file, [old, new]) in changes {
-            let content = Merges::default().merge([self.content(file.clone()), &old, &new])?;
+            let content = (self.merge)(&file, [self.content(file.clone()), &old, &new])?;
             merged.push((content.ok_or_else(|| PortError::conflict(&file, origin))?, file));
         }
         for (content, file) in merged {

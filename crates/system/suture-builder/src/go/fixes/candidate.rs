@@ -1,6 +1,7 @@
 //! The source changes that each contain the whole fix of a vulnerability.
 
 mod narrowing;
+mod standard;
 mod toolchain;
 
 use std::collections::btree_map::Entry;
@@ -13,8 +14,9 @@ use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, Take};
 use suture_text::page::listed;
 
+pub(super) use self::standard::Span;
 use super::trees::{Module, ModulePath, Trees, Versions};
-use super::{source, testing};
+use super::{merge, source, testing};
 use crate::error::BuildError;
 use crate::go::files::{built_from, is_go};
 use crate::go::modules::{self, STANDARD, number};
@@ -56,6 +58,8 @@ pub(super) struct Candidate {
     /// The release that has their helpers and their data.
     pub(super) test_tree: PathBuf,
     pub(super) has_commits: bool,
+    /// Whether it has code from later releases than that of its fix.
+    pub(super) has_repairs: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,13 +84,13 @@ pub(super) type Compared = BTreeMap<(ModulePath, Option<String>, String), Vec<Fi
 
 impl Candidate {
     /// The candidates for a fix, the best first, or why there is none. Sets `lacks_source` if a later attempt may find more.
-    /// `newest_go` is the result of [`newest_go`].
+    /// A fix of the standard library has a `span`.
     pub(super) fn all(
         trees: &mut Trees<'_>,
         compared: &mut Compared,
         module: &str,
         fix: &FixLocation,
-        newest_go: Option<&str>,
+        span: Option<&Span>,
         git: &mut Repositories,
         lacks_source: &mut bool,
     ) -> Result<Vec<Self>, String> {
@@ -112,22 +116,30 @@ impl Candidate {
             return Err(unchanged);
         }
         *lacks_source = is_missing(&picked);
-        let newest = newest_go
-            .filter(|_| module == STANDARD && matches!(upgrade, Ok(Some(_))))
-            .map_or(Ok(None), |newest| Self::upgrade(trees, compared, module, newest, &fix.packages));
-        let mut ports = [upgrade, Self::backport(trees, compared, module, fix)];
-        // Several releases of a module seldom go live. The named functions show that the last one has the fix.
-        if module != STANDARD && !fix.functions.is_empty() {
-            ports.reverse();
-        }
-        let smallest = ports.iter().flatten().flatten().next().filter(|_| module != STANDARD);
-        let picked = picked.unwrap_or_default().or_else(|| smallest?.announced(trees, fix, git));
-        let reached = smallest.map_or(Ok(None), |port| port.reached(trees, fix));
-        let mut all = vec![Ok(picked), newest];
-        all.extend(ports);
-        all.push(reached);
-        if module != STANDARD && !fix.packages.is_empty() {
-            all.push(Self::upgrade(trees, compared, module, &fix.version, &BTreeSet::new()));
+        let (picked, mut all) = (picked.unwrap_or_default(), Vec::new());
+        if let Some(span) = span {
+            let newest = Self::upgrade(trees, compared, module, &span.to.to_string(), &fix.packages);
+            all.extend([Ok(picked), newest]);
+            match standard::ports(trees, compared, fix, span) {
+                Ok(ports) => {
+                    let [repaired, single] = ports.map(|ports| ports.into_iter().map(|port| Ok(Some(port))));
+                    all.extend(repaired.chain([upgrade]).chain(single));
+                }
+                Err(error) => all.extend([upgrade, Err(error)]),
+            }
+        } else {
+            let mut ports = [upgrade, Self::backport(trees, compared, module, fix)];
+            // Several releases of a module seldom go live. The named functions show that the last one has the fix.
+            if !fix.functions.is_empty() {
+                ports.reverse();
+            }
+            let smallest = ports.iter().flatten().flatten().next();
+            all.push(Ok(picked.or_else(|| smallest?.announced(trees, fix, git))));
+            let reached = smallest.map_or(Ok(None), |port| port.reached(trees, fix));
+            all.extend(ports.into_iter().chain([reached]));
+            if !fix.packages.is_empty() {
+                all.push(Self::upgrade(trees, compared, module, &fix.version, &BTreeSet::new()));
+            }
         }
         *lacks_source |= all.iter().any(is_missing);
         let why = all.iter().find_map(|result| result.as_ref().err()).map(ToString::to_string);
@@ -158,7 +170,11 @@ impl Candidate {
             (Some(recipe), _) => {
                 let releases = recipe.takes.iter().flat_map(|take| &take.releases);
                 let newest = releases.flat_map(|releases| number(module, &releases.to)).max();
-                (Port::new(upstream)?.of_recipe(recipe, git)?, newest)
+                let port = match module {
+                    STANDARD => Port::merging(upstream, merge::standard::merge),
+                    _ => Port::new(upstream),
+                };
+                (port?.of_recipe(recipe, git)?, newest)
             }
             (None, Some(release)) if !fix.commits.is_empty() => {
                 (Port::new(upstream)?.of_commits(&fix.commits, release, git)?, number(module, release).ok())
@@ -189,6 +205,7 @@ impl Candidate {
             tests,
             test_tree: tree,
             has_commits: fix.recipe.is_none() || takes().any(|take| take.commit.is_some()),
+            has_repairs: false,
         }))
     }
 
@@ -219,13 +236,16 @@ impl Candidate {
             return Ok(None);
         };
         let found = Self::between(trees, compared, module, Some(&before), &release, &fix.packages)?;
-        // An advisory may name a later release than the one that made the fix.
-        let has_fix = |file: &FileChange| {
+        Ok(Some(found).filter(|found| found.has_fix(fix)))
+    }
+
+    /// An advisory may name a later release than the one that made the fix.
+    fn has_fix(&self, fix: &FixLocation) -> bool {
+        self.files.iter().any(|file| {
             fix.functions.is_empty()
                 || fix.functions.iter().any(|name| file.declarations.contains_key(name))
                 || file.path.starts_with("vendor")
-        };
-        Ok(Some(found).filter(|found| found.files.iter().any(has_fix)))
+        })
     }
 
     fn between(
@@ -275,6 +295,7 @@ impl Candidate {
             tests,
             test_tree,
             has_commits: false,
+            has_repairs: false,
         })
     }
 
@@ -297,15 +318,6 @@ impl fmt::Display for Candidate {
         let files: Vec<_> = self.files.iter().map(|file| file.path.display().to_string()).collect();
         write!(f, "{:?} of {} {}: {}", self.method, self.module, self.version, listed(&files, 4))
     }
-}
-
-/// The last release of the program's line of Go that has one of these fixes. Its packages are preferred: it repairs
-/// the regressions of earlier fixes, and the fixes of later lines build on those repairs.
-pub(super) fn newest_go(toolchain: &str, fixes: &[(String, FixLocation)]) -> Option<String> {
-    let line = number(STANDARD, toolchain).ok()?.minor;
-    let standard = fixes.iter().filter(|(module, _)| module == "stdlib");
-    let versions = standard.flat_map(|(_, fix)| number(STANDARD, &fix.version));
-    versions.filter(|version| version.minor == line).max().map(|version| version.to_string())
 }
 
 fn changes(

@@ -1,5 +1,8 @@
 //! Combines candidates into one diff against the running version.
 
+pub(super) mod standard;
+
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use semver::Version;
@@ -18,7 +21,11 @@ use crate::ports::text::{Content, Merges};
 type Files<'c> = BTreeMap<ModulePath, (Content, &'c FileChange)>;
 
 #[derive(Default)]
-pub(super) struct Merger(Merges);
+pub(super) struct Merger {
+    plain: Merges,
+    /// The results for the standard library. A conflict has none.
+    standard: BTreeMap<[Content; 3], Option<Content>>,
+}
 
 /// The version to which each package is upgraded.
 fn levels<'c>(candidates: &[&'c Candidate]) -> BTreeMap<&'c ModulePath, &'c Version> {
@@ -55,10 +62,14 @@ impl Merger {
                 fix.diff.extend(target.diff(&path, &running, Some(text.as_bytes()))?);
             }
         }
-        // A scan knows the backported release of a fix from its advisory, but not the dependencies of that release.
+        // A scan knows the backported release of a fix from its advisory, but not the dependencies of that release,
+        // or the later release of Go that a port has followed.
         let backports = candidates.iter().filter(|candidate| candidate.method == Method::Backport);
         let dependencies = backports.flat_map(|candidate| {
-            candidate.packages.iter().filter(|((module, _), _)| *module != candidate.module)
+            candidate
+                .packages
+                .iter()
+                .filter(|((module, _), _)| *module != candidate.module || candidate.has_repairs)
         });
         let changed: BTreeSet<_> =
             candidates.iter().flat_map(|candidate| &candidate.files).map(|file| &file.owner).collect();
@@ -77,6 +88,17 @@ impl Merger {
         Ok(fix)
     }
 
+    fn merge(&mut self, ours: &Content, file: &FileChange) -> Result<Option<Content>, BuildError> {
+        let sides = [ours, &file.old, &file.new];
+        if file.owner.0 != STANDARD {
+            return self.plain.merge(sides);
+        }
+        Ok(match self.standard.entry(sides.map(Clone::clone)) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(place) => place.insert(standard::merge(&file.path, sides)?).clone(),
+        })
+    }
+
     fn files<'c>(&mut self, candidates: &[&'c Candidate]) -> Result<Files<'c>, BuildError> {
         let (levels, mut files, mut merged) = (levels(candidates), Files::new(), BTreeSet::new());
         for (candidate, file) in
@@ -89,8 +111,7 @@ impl Merger {
                 Method::Upgrade => continue,
                 method if (level < Some(version) || method == Method::Recipe) && merged.insert(file) => {
                     let ours = files.get(&key).map_or(&file.running, |(content, _)| content);
-                    self.0
-                        .merge([ours, &file.old, &file.new])?
+                    self.merge(ours, file)?
                         .ok_or_else(|| PortError::conflict(&file.path, &version.to_string()))?
                 }
                 _ => continue,

@@ -1,0 +1,239 @@
+//! Candidates that take single declarations from the point releases of Go.
+//!
+//! Go maintains two lines, so an older program gets its fixes from later ones. Point releases also repair the regressions
+//! of earlier fixes, and later fixes build on those repairs. Each declaration is therefore taken as the last release has it.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use semver::Version;
+use suture_advisory::incoming::FixLocation;
+
+use super::super::outline::{Declaration, Outline, connected, is_exported, reached, select};
+use super::super::trees::{ModulePath, Trees, Versions};
+use super::{Candidate, Compared, FileChange, Method};
+use crate::error::BuildError;
+use crate::go::files::{go_files, is_go};
+use crate::go::modules::{STANDARD, number};
+
+/// The point releases of one line of Go that have the fixes of a program.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in super::super) struct Span {
+    /// The release before the first of them.
+    from: Version,
+    pub(super) to: Version,
+}
+
+impl Span {
+    /// The span in the line of a fix. It ends before a release whose change of the same package a recipe has rewritten.
+    pub(in super::super) fn of(fix: &FixLocation, all: &[(String, FixLocation)]) -> Option<Self> {
+        let own = number(STANDARD, &fix.version).ok()?;
+        let before =
+            |version: &Version| Version::new(version.major, version.minor, version.patch.saturating_sub(1));
+        let standard = all.iter().filter(|(module, _)| module == "stdlib").map(|(_, other)| other);
+        let in_line = standard
+            .filter_map(|other| Some((other, number(STANDARD, &other.version).ok()?)))
+            .filter(|(_, version)| version.minor == own.minor);
+        let is_rewritten = |(other, version): &(&FixLocation, Version)| {
+            *version > own
+                && !other.packages.is_disjoint(&fix.packages)
+                && other.recipe.as_ref().is_some_and(|recipe| !recipe.edits.is_empty())
+        };
+        let limit = in_line.clone().filter(is_rewritten).map(|(_, version)| before(&version)).min();
+        let versions = in_line.map(|(_, version)| version);
+        Some(Self { from: before(&versions.clone().min()?), to: limit.or(versions.max())? })
+    }
+}
+
+/// The candidates with all declarations that the fixing release changes, and with those of the advisory alone.
+/// Each comes with later repairs, and then without.
+pub(super) fn ports(
+    trees: &mut Trees<'_>,
+    compared: &mut Compared,
+    fix: &FixLocation,
+    span: &Span,
+) -> Result<[Vec<Candidate>; 2], BuildError> {
+    let running = number(STANDARD, &trees.running(STANDARD)?)?;
+    let Some(release) = fix.release.as_ref().map(|release| number(STANDARD, release)).transpose()? else {
+        return Ok(Default::default());
+    };
+    let Some(before) = release.patch.checked_sub(1).map(|patch| Version { patch, ..release.clone() }) else {
+        return Ok(Default::default());
+    };
+    let from = if release.minor == running.minor { running } else { span.from.clone().min(before.clone()) };
+    let mut whole = Candidate::between(trees, compared, STANDARD, Some(&before), &release, &fix.packages)?;
+    let narrow = narrowed(&whole, fix);
+    if !whole.has_fix(fix) {
+        if release.minor != from.minor || !is_called(&whole, fix) {
+            return Ok(Default::default());
+        }
+        // Nothing shows which change is the fix, so those of earlier releases are taken too.
+        whole = Candidate::between(trees, compared, STANDARD, Some(&from), &release, &fix.packages)?;
+    }
+    let mut single: Vec<_> = [whole].into_iter().chain(narrow).collect();
+    let mut repaired = Vec::new();
+    if release.minor == span.to.minor {
+        let all = Candidate::between(trees, compared, STANDARD, Some(&from), &span.to, &fix.packages)?;
+        repaired.extend(single.iter().map(|port| with_repairs(port, &all)));
+    }
+    let root = trees.tree(STANDARD, &Versions::new())?;
+    for file in repaired.iter_mut().chain(&mut single).flat_map(|port| &mut port.files) {
+        let texts: Vec<_> = go_files(&root.join(&file.owner.1)).flat_map(fs::read_to_string).collect();
+        file.leave_out_later_api(&texts);
+    }
+    Ok([repaired, single])
+}
+
+/// The old and the new text of each Go file that the candidate edits in a package.
+fn texts(port: &Candidate, owner: &ModulePath) -> Vec<[String; 2]> {
+    port.files
+        .iter()
+        .filter(|file| file.owner == *owner && is_go(&file.path))
+        .map(FileChange::texts)
+        .collect()
+}
+
+fn outlines(texts: &[[String; 2]]) -> Vec<[Outline<'_>; 2]> {
+    texts.iter().map(|sides| sides.each_ref().map(|text| Outline::of(text))).collect()
+}
+
+/// Both versions of each changed declaration.
+fn changed<'o, 'a>(files: &'o [[Outline<'a>; 2]]) -> Vec<&'o Declaration<'a>> {
+    files.iter().flat_map(|[old, new]| old.unlike(new).chain(new.unlike(old))).collect()
+}
+
+fn names(declarations: &[&Declaration<'_>]) -> BTreeSet<String> {
+    declarations.iter().flat_map(|one| &one.names).map(|name| (*name).to_owned()).collect()
+}
+
+/// The sources of a package in the release that a file is from.
+fn package(file: &FileChange) -> Vec<String> {
+    go_files(&file.tree.join(&file.owner.1)).flat_map(fs::read_to_string).collect()
+}
+
+/// Whether the functions of the advisory lead to a change. Some advisories name only the callers of the fixed code.
+fn is_called(whole: &Candidate, fix: &FixLocation) -> bool {
+    whole.files.iter().filter(|file| fix.packages.contains(&file.package)).any(|file| {
+        let sources = package(file);
+        let all: Vec<_> = sources.iter().map(|text| Outline::of(text)).collect();
+        let names = reached(fix.functions.clone(), all.iter().flat_map(|file| &file.declarations));
+        file.declarations.keys().any(|name| names.contains(name))
+    })
+}
+
+/// Without the declarations that belong to other changes of the release.
+///
+/// Go's advisories name the functions that the commit of a fix changes, and their exported callers. Some name other
+/// functions instead, so the list counts only if it has unexported functions, and the release changes each of them.
+fn narrowed(whole: &Candidate, fix: &FixLocation) -> Option<Candidate> {
+    let is_named = |file: &&FileChange| fix.packages.contains(&file.package);
+    let mut private = fix.functions.iter().filter(|name| !is_exported(name)).peekable();
+    private.peek()?;
+    let is_changed =
+        |name| whole.files.iter().filter(is_named).any(|file| file.declarations.contains_key(name));
+    if !private.all(is_changed) {
+        return None;
+    }
+    let (mut narrow, mut seen, mut used) = (whole.clone(), BTreeSet::new(), BTreeSet::new());
+    for file in whole.files.iter().filter(is_named).filter(|file| seen.insert(&file.owner)) {
+        let (texts, sources) = (texts(whole, &file.owner), package(file));
+        let (files, all) =
+            (outlines(&texts), sources.iter().map(|text| Outline::of(text)).collect::<Vec<_>>());
+        let changed = changed(&files);
+        // The fix may continue in a helper of an unchanged helper. Exported functions would lead to the whole package.
+        let helpers = all.iter().flat_map(|file| &file.declarations);
+        let helpers =
+            helpers.filter(|one| one.is_function() && !one.names.iter().any(|name| is_exported(name)));
+        let roots =
+            connected(&(&(&fix.functions & &names(&changed)) | &["init".to_owned()].into()), &changed);
+        let near = reached(roots, helpers.chain(changed.iter().copied()));
+        let kept = connected(&near, &changed);
+        used.extend(near);
+        narrow.keep(&file.owner, &kept);
+    }
+    let is_used = |file: &FileChange| file.package.rsplit('/').next().is_some_and(|name| used.contains(name));
+    // One internal package may pass the change of another on.
+    if !whole.files.iter().filter(|file| !is_named(file)).any(is_used) {
+        narrow.files.retain(|file| is_named(&file));
+    }
+    let count = |port: &Candidate| port.files.iter().map(|file| file.declarations.len()).sum::<usize>();
+    (count(&narrow) < count(whole)).then_some(narrow)
+}
+
+/// The declarations of a port as `all` changes them, with the changed declarations that depend on those or that they need.
+fn with_repairs(port: &Candidate, all: &Candidate) -> Candidate {
+    let (tests, test_tree) = (port.tests.clone(), port.test_tree.clone());
+    let mut repaired =
+        Candidate { method: Method::Backport, tests, test_tree, has_repairs: true, ..all.clone() };
+    let owners: BTreeSet<_> = port.files.iter().map(|file| &file.owner).collect();
+    repaired.files.retain(|file| owners.contains(&file.owner));
+    for owner in owners {
+        let [own, later] = [port, all].map(|side| texts(side, owner));
+        let wanted = names(&changed(&outlines(&own)));
+        repaired.keep(owner, &connected(&wanted, &changed(&outlines(&later))));
+    }
+    repaired
+}
+
+impl Candidate {
+    /// Keeps only the declarations with these names of the changes in a package, and the files that aren't Go.
+    fn keep(&mut self, owner: &ModulePath, names: &BTreeSet<String>) {
+        self.files.retain_mut(|file| {
+            if file.owner != *owner || !is_go(&file.path) {
+                return true;
+            }
+            let texts = file.texts();
+            let [old, new] = texts.each_ref().map(|text| Outline::of(text));
+            let is_kept = old.unlike(&new).chain(new.unlike(&old)).any(|one| one.is_among(names))
+                || !old.constraints().eq(new.constraints());
+            file.select(&|one| one.is_among(names));
+            is_kept
+        });
+    }
+}
+
+impl FileChange {
+    pub(in super::super) fn texts(&self) -> [String; 2] {
+        [&self.old, &self.new]
+            .map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()).into_owned())
+    }
+
+    /// A file that is added or removed stays whole.
+    fn select(&mut self, is_taken: &dyn Fn(&Declaration<'_>) -> bool) {
+        if self.old.is_some() && self.new.is_some() && is_go(&self.path) {
+            let [old, new] = self.texts();
+            let text = select(&Outline::of(&old), &Outline::of(&new), is_taken);
+            self.declarations = super::source::changed_declarations(&old, &text);
+            self.new = Some(text.into_bytes().into());
+        }
+    }
+
+    /// Leaves out the edits of declarations that the `running` package lacks, if that can't hide a part of the fix:
+    /// an exported function that its package doesn't use, and a group that only gains members.
+    fn leave_out_later_api(&mut self, running: &[String]) {
+        let texts = self.texts();
+        let [old, new] = texts.each_ref().map(|text| Outline::of(text));
+        let lacks = |name: &&str| {
+            !running.iter().any(|text| super::source::uses(text, name) || text.contains(&format!(" {name}(")))
+        };
+        let is_later = |after: &&Declaration<'_>| {
+            let Some(before) = old.get(after).filter(|before| before.names.iter().all(lacks)) else {
+                return false;
+            };
+            if after.is_function() {
+                let is_unused =
+                    |name: &&str| !package(self).iter().any(|text| super::source::uses(text, name));
+                after.names.iter().all(|name| is_exported(name) && is_unused(name))
+            } else {
+                let lines = |text: &str| -> BTreeSet<String> {
+                    text.lines().map(|line| line.split_whitespace().collect()).collect()
+                };
+                after.head == "var (" && lines(before.text).is_subset(&lines(after.text))
+            }
+        };
+        let later: BTreeSet<_> = new.unlike(&old).filter(is_later).map(|one| one.key.clone()).collect();
+        if !later.is_empty() {
+            self.select(&|one| !later.contains(&one.key));
+        }
+    }
+}
