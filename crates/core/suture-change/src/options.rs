@@ -27,6 +27,8 @@ pub struct Options {
     pub data: BTreeMap<String, DataAction>,
     /// Objects and functions whose differences mean nothing, such as build times.
     pub ignored_symbols: BTreeSet<String>,
+    /// Changed functions of Go that are not redirected, so that old frames keep calling the old version.
+    pub unredirected: BTreeSet<String>,
     /// Types whose layout changed and whose live values the patch's hooks convert, by name.
     pub converted_types: BTreeSet<String>,
     /// Types whose layout changed and whose live values new code can use as they are, by name,

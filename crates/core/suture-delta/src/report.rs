@@ -2,6 +2,8 @@
 //!
 //! Keys may be added, but existing keys stay.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
 pub use suture_patch::CriticalPath;
 
@@ -59,6 +61,31 @@ pub struct Report {
     /// Things that are no reason to refuse, but that a reviewer should know.
     #[serde(default)]
     pub notes: Vec<String>,
+    /// It guides the choice of fixes, and is no part of the document or of a delta.
+    #[serde(skip)]
+    pub parked: Parked,
+}
+
+/// The changed code in which a goroutine may stay for as long as a connection lasts.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Parked {
+    /// Each such old function or closure, with all functions whose old code it runs.
+    pub old_code: BTreeMap<String, BTreeSet<String>>,
+    /// Those that a switch or a revert has to wait for.
+    pub waits: Vec<LastingWait>,
+}
+
+/// A function that may keep a patch from being applied or reverted for any length of time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LastingWait {
+    /// Its name.
+    pub function: String,
+    /// The reason, as a clause that follows the name.
+    pub why: String,
+    /// The replaced functions whose other version it must not meet, as far as they are known.
+    pub partners: BTreeSet<String>,
+    /// Whether it calls each of them directly.
+    pub calls_partners: bool,
 }
 
 impl Report {

@@ -13,6 +13,7 @@ mod nil_fields;
 mod old_code;
 mod old_state;
 mod pairs;
+mod parked;
 mod recomputed;
 mod reflection;
 mod repairs;
@@ -28,7 +29,7 @@ use std::collections::BTreeMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 use suture_delta::go::{BaseCode, OldCode, Stores};
 use suture_delta::refusal::{Refusal, RefusalCode};
-use suture_delta::report::{AlreadyRun, DataChange};
+use suture_delta::report::{AlreadyRun, DataChange, Parked};
 use suture_diff::Options;
 
 use crate::link_map::Id;
@@ -57,6 +58,7 @@ pub(crate) struct Changes<'p, 'd> {
     pub(crate) old_code: Vec<(Id, OldCode)>,
     /// The functions of the old and of the new build that have to end before a switch to the other.
     pub(crate) awaited: [BTreeMap<Id, Wait>; 2],
+    pub(crate) parked: Parked,
     pub(crate) already_run: Vec<AlreadyRun>,
     pub(crate) stores: Stores,
     pub(crate) data: Vec<DataChange>,
@@ -124,6 +126,7 @@ impl<'p, 'd> Changes<'p, 'd> {
         let already_run = old_state::find(&edits, &functions, &variables.overwritten);
         let unfinished = old_state::unfinished(&edits, &already_run);
         let stores = if refusals.is_empty() { stores::find(&edits, start.hooks) } else { Stores::default() };
+        let parked = parked::find(&edits, &functions, &awaited);
         drop(edits);
         let waits = [(old, "on"), (new, "off")].into_iter().zip(&awaited).flat_map(|((program, switch), all)| {
             all.iter().map(move |(id, Wait { why, .. })| {
@@ -148,6 +151,7 @@ impl<'p, 'd> Changes<'p, 'd> {
             old_code: old_code.functions,
             data: variables.changes,
             awaited,
+            parked,
             already_run: Vec::new(),
             stores,
             notes,

@@ -3,7 +3,7 @@
 use suture_delta::Delta;
 use suture_delta::model::{BuildKind, BuildRef, Range};
 use suture_delta::refusal::{Refusal, RefusalCode};
-use suture_delta::report::Report;
+use suture_delta::report::{Parked, Report};
 use suture_diff::classify::classify;
 use suture_diff::impact::CallGraph;
 use suture_diff::{Comparison, Options};
@@ -66,7 +66,7 @@ fn both<A: Send, B>(join: Join, one: impl Fn() -> A + Sync, other: impl Fn() -> 
 
 /// Compares two builds of one program.
 pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options, join: Join) -> Comparison {
-    let mut report = Report::default();
+    let (mut report, mut parked) = (Report::default(), Parked::default());
     let options = &suture_diff::base_patches::inherit(options);
     let builds = [build_ref(old, &options.names.0), build_ref(new, &options.names.1)];
     let made = match programs(old, new, options, join) {
@@ -76,6 +76,7 @@ pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options, jo
                 || CallGraph::new(old.build, suture_diff::calls::scan),
                 || Changes::find(&before, &after, options),
             );
+            parked.clone_from(&changes.parked);
             delta(changes, &graph, &builds, options, &mut report)
         }
         Err(refusal) => Err(vec![*refusal]),
@@ -86,7 +87,7 @@ pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options, jo
         delta.meta.report = report.clone();
         delta.meta.schema = delta.lowest_schema();
     }
-    Comparison { report, delta }
+    Comparison { report: Report { parked, ..report }, delta }
 }
 
 fn programs<'b, 'd>(

@@ -46,8 +46,12 @@ impl Sources for Program<'_, '_> {
 
 impl<'d> Program<'_, 'd> {
     pub(crate) fn inlines(&self, function: Id, name: &str) -> bool {
+        self.inlined_names(function).any(|inlined| inlined == name)
+    }
+
+    pub(crate) fn inlined_names(&self, function: Id) -> impl Iterator<Item = &'d str> {
         let copies = self.function(function).and_then(|function| self.inlined_into(&function));
-        copies.into_iter().flatten().any(|((inlined, _), ..)| inlined == name)
+        copies.into_iter().flatten().map(|((inlined, _), ..)| inlined)
     }
 
     /// The offsets between which each inlined function has code, an outer one before those inside it.

@@ -204,7 +204,7 @@ pub fn before_switch(
         }
         if let Some(function) = goroutines::frame_in(&runtime, &awaited, stack_pointers)? {
             return Err(Refusal::RuntimeBusy(format!(
-                "a goroutine is in {function}, which has to return before the switch"
+                "a goroutine is in {function}, which has to return before the switch; close the connection that it serves"
             )));
         }
         if *direction == Direction::Off {

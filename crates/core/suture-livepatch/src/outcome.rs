@@ -122,7 +122,7 @@ pub enum Refusal {
         why: String,
     },
     /// Go's runtime is in the middle of something.
-    #[error("Go's runtime was busy at each try: {0}")]
+    #[error("the Go program was not ready at any try: {0}")]
     RuntimeBusy(String),
     /// The process is still in the dynamic loader, or Go's runtime is setting itself up.
     #[error("it is being started: the loader has not handed over to the program")]

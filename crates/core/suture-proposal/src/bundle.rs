@@ -1,6 +1,6 @@
 //! Makes the bundle of a proposal, and reads its documents again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use suture_bundle::dossier::{Dossier, Draft, Origin, Stated, draft, lint};
@@ -19,6 +19,9 @@ const PLAN: &str = "documents/plan.toml";
 const DIFF: &str = "documents/change.patch";
 const SCHEMA: u32 = 1;
 
+/// By build-id and vulnerability, the old functions in which a goroutine may stay without lacking that fix.
+pub type UnrelatedCode = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
+
 /// The result of the builds of an update.
 #[derive(Debug, Clone, Default)]
 pub struct Made {
@@ -32,6 +35,8 @@ pub struct Made {
     pub raised_in: BTreeMap<String, Vec<Component>>,
     /// Upstream's tests of the ported fixes that go live.
     pub tests: UpstreamTests,
+    /// The old code that leaves other vulnerabilities open, but not these.
+    pub unrelated_code: UnrelatedCode,
     /// Whether the same inputs would leave the same vulnerabilities open. After a failed download, they may not.
     pub is_conclusive: bool,
 }
@@ -72,6 +77,9 @@ pub struct Record {
     /// Upstream's tests of the ported fixes that go live, as they ran for the author.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tests: UpstreamTests,
+    /// The old code that leaves other vulnerabilities open, but not these.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unrelated_code: UnrelatedCode,
 }
 
 impl Record {
@@ -108,6 +116,7 @@ impl Made {
             crate::update::merge(&mut all.fates, part.fates);
             all.raised.extend(part.raised);
             all.raised_in.extend(part.raised_in);
+            all.unrelated_code.extend(part.unrelated_code);
             for (id, tests) in part.tests {
                 all.tests.entry(id).or_default().extend(tests);
             }
@@ -184,6 +193,7 @@ impl Made {
             raised: self.raised.clone(),
             raised_in: if self.deltas.len() > 1 { self.raised_in.clone() } else { BTreeMap::new() },
             tests: self.tests.clone(),
+            unrelated_code: self.unrelated_code.clone(),
         };
         let (record, diff) = (serde_json::to_string_pretty(&record).map_err(words)?, self.diff());
         let texts = [
@@ -260,6 +270,9 @@ impl Opened {
             Some(format!("it brings in {} {}, which its record omits", raised.name, raised.version))
         } else if !self.record.raised_in.is_empty() && self.record.raised_in != made.raised_in {
             Some("its record names other versions for a file than its delta brings in".to_owned())
+        } else if !self.record.unrelated_code.is_empty() && self.record.unrelated_code != made.unrelated_code
+        {
+            Some("its record calls other old code unrelated to a fix than the build does".to_owned())
         } else if made.diff() != self.diff {
             Some("the source change that it shows is not the one that was built".to_owned())
         } else {

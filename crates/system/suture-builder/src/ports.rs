@@ -69,6 +69,16 @@ pub trait Ports {
     fn mends_only_absent(&self, _fix: usize, _change: usize) -> bool {
         false
     }
+    /// Whether a change edits one of these functions.
+    fn edits(&self, _change: usize, _functions: &BTreeSet<String>) -> bool {
+        true
+    }
+    /// Those of the changes that a thread lacks while it runs the old code of these functions.
+    fn lacked_in(&self, changes: &BTreeSet<usize>, _functions: &BTreeSet<String>) -> BTreeSet<usize> {
+        changes.clone()
+    }
+    /// Lets the changes that were refused for one of these reasons be tried again.
+    fn retry(&mut self, _reasons: &BTreeSet<String>) {}
     /// The tests that a change adds, and then those that it alters.
     fn tests(&self, change: usize) -> Vec<Test>;
     /// Runs tests of one suite on the source with these changes. No test starts after the deadline.

@@ -164,6 +164,7 @@ pub fn options(
         only: choices.classes.clone(),
         values: if choices.rewrite.is_some() { BTreeMap::new() } else { values },
         notes: choices.rewrite.clone().unwrap_or_default(),
+        unredirected: choices.unredirected.iter().cloned().collect(),
         ignored_symbols: choices.ignore_symbol.iter().cloned().collect::<BTreeSet<_>>(),
         names: (file_name(old.path), file_name(new.path)),
     })

@@ -15,6 +15,7 @@ mod rewrite;
 mod series;
 mod witnesses;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -59,6 +60,9 @@ pub struct Ported {
     pub tests: Vec<UpstreamTest>,
     /// Whether it stays open for a reason that may pass, such as a failed download.
     pub may_be_transient: bool,
+    /// The old functions in which a goroutine may stay without lacking this fix.
+    #[serde(default)]
+    pub unrelated: BTreeSet<String>,
 }
 
 /// The comparisons of a request.

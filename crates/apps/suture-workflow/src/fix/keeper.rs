@@ -95,7 +95,14 @@ impl Kept {
     }
 
     /// Why it was taken back, or `None` once it has passed and protects each process. Until either, what it waits for.
-    fn outcome(&self) -> Result<Option<String>, String> {
+    /// Without `awaits_old_code`, the verdicts must show which fixes the remaining old code concerns.
+    fn outcome(&self, awaits_old_code: bool) -> Result<Option<String>, String> {
+        let is_excused = |pid| {
+            !awaits_old_code
+                && suture_host::engine::engine()
+                    .examine(pid)
+                    .is_ok_and(|process| process.old_code.iter().any(|(id, _)| self.deltas.contains(id)))
+        };
         let (status, names) = (self.status()?, self.names());
         if status.probation == Probation::Failed {
             return Ok(Some(format!(
@@ -105,10 +112,11 @@ impl Kept {
         }
         let own: Vec<_> =
             status.processes.iter().filter(|process| names.contains(&software::name(process.pid))).collect();
-        if let Some(process) = own
-            .iter()
-            .find(|process| !process.is_on() || process.why.is_some() || !self.is_on_in(process.pid))
-        {
+        if let Some(process) = own.iter().find(|process| {
+            !process.is_on()
+                || process.why.is_some() && !is_excused(process.pid)
+                || !self.is_on_in(process.pid)
+        }) {
             let why = process.why.as_deref().or(status.why.as_deref()).unwrap_or("it isn't patched yet");
             return Err(format!("{} ({}): {why}; the agent keeps trying", process.name, process.pid));
         }
@@ -176,7 +184,10 @@ impl Keeper {
         let kept = self
             .covering(update)
             .filter(|kept| daemons.iter().all(|own| kept.names().contains(&own.name)))?;
-        Some(settled(kept.record.fates.clone(), kept.outcome().ok()?.as_deref()))
+        Some(settled(
+            kept.record.fates.clone(),
+            kept.outcome(kept.record.unrelated_code.is_empty()).ok()?.as_deref(),
+        ))
     }
 
     /// Whether it has the patch of an update, but no agent would apply it after a restart.
@@ -218,7 +229,7 @@ impl Keeper {
         Ok(self
             .patches
             .last()
-            .and_then(|kept| wait(probation + PATIENCE, || kept.outcome()).unwrap_or_else(Some)))
+            .and_then(|kept| wait(probation + PATIENCE, || kept.outcome(true)).unwrap_or_else(Some)))
     }
 
     pub(super) fn remove(

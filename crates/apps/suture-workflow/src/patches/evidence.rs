@@ -26,6 +26,8 @@ pub(super) struct Evidence<'t> {
     /// Whether a local JVM would keep results of the old code.
     pub(super) leaves_old_state: bool,
     pub(super) tests: UpstreamTests,
+    /// For each ported fix, the old functions that don't keep it from protecting.
+    pub(super) unrelated_code: BTreeMap<String, BTreeSet<String>>,
     /// Whether nothing has failed that may work another time, such as a download.
     pub(super) is_conclusive: bool,
     /// The results for the code of this file alone.
@@ -46,6 +48,7 @@ impl<'t> Evidence<'t> {
             is_ported: false,
             leaves_old_state: false,
             tests: UpstreamTests::new(),
+            unrelated_code: BTreeMap::new(),
             is_conclusive: true,
             delta,
             taken,
@@ -184,6 +187,9 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
         for file in files.into_iter().filter(|_| has_fixed_code) {
             if file.delta.is_some() && !file.raised.is_empty() {
                 made.raised_in.insert(file.target.build.clone(), file.raised.clone());
+            }
+            if !file.unrelated_code.is_empty() {
+                made.unrelated_code.insert(file.target.build.clone(), file.unrelated_code);
             }
             made.deltas.extend(file.delta.map(|delta| Delta { fates: fates.clone(), ..delta }));
             made.raised.extend(file.raised);

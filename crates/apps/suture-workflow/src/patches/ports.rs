@@ -45,9 +45,16 @@ impl Maker<'_> {
             evidence.taken.extend(steps.iter().copied().cloned());
             evidence.is_ported = true;
         }
-        for ((step, id), Ported { fate, draft, tests, may_be_transient }) in tried.into_iter().zip(results) {
+        for ((step, id), Ported { fate, draft, tests, may_be_transient, unrelated }) in
+            tried.into_iter().zip(results)
+        {
             evidence.is_conclusive &= !may_be_transient;
             evidence.tests.extend((fate == Fate::Live).then(|| (id.clone(), tests)));
+            if fate == Fate::Live {
+                let known = evidence.unrelated_code.entry(id.clone()).or_insert_with(|| unrelated.clone());
+                // One vulnerability may have a fix in a module, and another in Go's copy of that.
+                known.retain(|function| unrelated.contains(function));
+            }
             match (&fate, draft, step.recipe(id)) {
                 (Fate::Open(why), Some(take), None) => {
                     drafts += usize::from(self.draft(step, id, take, why).is_ok());
@@ -60,6 +67,7 @@ impl Maker<'_> {
             }
             evidence.add_one(id, fate);
         }
+        evidence.unrelated_code.retain(|_, functions| !functions.is_empty());
         for sentence in sentences(evidence.tests.iter().filter(|(_, tests)| !tests.is_empty())) {
             self.voice.note(&clean(&sentence));
         }

@@ -72,7 +72,7 @@ impl Report {
                 let is_patched = |file: &LoadedFile, id: &str| {
                     patches
                         .iter()
-                        .any(|patch| patch.obstacle.is_none() && patch.fix.closes(service, file, id))
+                        .any(|patch| patch.fix.closes(service, file, id) && patch.obstacle(id).is_none())
                 };
                 for (id, judged) in scan.assess(service, &is_patched, Timestamp::now()).verdicts {
                     let (evidence, obstacle) = evidence(scan, service, &judged, &patches).unzip();
@@ -107,13 +107,13 @@ fn evidence(
     Judged { verdict, file, finding }: &Judged<'_>,
     patches: &[InProcess<'_>],
 ) -> Option<(PatchEvidence, Option<String>)> {
-    let of_patch = |InProcess { fix, obstacle }: &InProcess<'_>| {
+    let of_patch = |patch @ InProcess { fix, .. }: &InProcess<'_>| {
         let id = scan.names(&finding.id).find(|id| fix.closes(service, file, id))?;
-        match (verdict, obstacle) {
+        match (verdict, patch.obstacle(id)) {
             (ScanVerdict::Patched, None) => {
                 Some((PatchEvidence::of_probe(fix.is_verified(service, id)), None))
             }
-            (ScanVerdict::Open, Some(_)) => Some((PatchEvidence::NotProtected, obstacle.clone())),
+            (ScanVerdict::Open, obstacle @ Some(_)) => Some((PatchEvidence::NotProtected, obstacle)),
             _ => None,
         }
     };

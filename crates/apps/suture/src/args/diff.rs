@@ -108,7 +108,7 @@ impl ComparisonArgs {
     pub(crate) fn settings(&self) -> Settings {
         let Self { data, types, ignore_symbol, classes, values, on: bases, critical } = self.clone();
         Settings {
-            choices: Choices { data, types, ignore_symbol, classes, values, rewrite: None },
+            choices: Choices { data, types, ignore_symbol, classes, values, ..Choices::default() },
             bases,
             critical,
         }

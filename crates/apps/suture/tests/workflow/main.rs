@@ -39,6 +39,7 @@ scenarios! {
     fix_go_one_build
     fix_go_one_by_one
     fix_go_evidence
+    fix_go_parked
     fix_go_recipes
     fix_go_tests
     fix_jar_one_by_one

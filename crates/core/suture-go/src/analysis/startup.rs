@@ -197,7 +197,7 @@ impl<'d> Analysis<'_, 'd> {
     }
 
     /// Whether any of these calls waits for input.
-    pub(super) fn waits(&self, function: Id, calls: &[usize]) -> bool {
+    pub(crate) fn waits(&self, function: Id, calls: &[usize]) -> bool {
         let body = self.body(function);
         let opens_file = |id: Id| {
             self.targets(id)

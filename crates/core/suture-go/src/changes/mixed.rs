@@ -23,6 +23,8 @@ use work::{Difference, Work};
 
 /// Within how many calls the common caller of two functions that belong together is looked for first.
 const PAIR_DEPTH: usize = 3;
+/// Within how many calls any work may move out of a package of the standard library, or into it.
+const MOVE_DEPTH: usize = 2;
 const ON_STACK: &str = "has an object on its stack that the other build has on the heap";
 
 /// The code of one function that has to be free of goroutines.
@@ -31,10 +33,13 @@ pub(crate) struct Wait {
     pub(crate) why: String,
     /// Its offsets, or none for all of it.
     pub(crate) parts: Vec<Range<usize>>,
+    /// The replaced functions whose other version it must not meet.
+    pub(crate) partners: BTreeSet<String>,
 }
 
 impl Wait {
     pub(super) fn merge(&mut self, other: &Self) {
+        self.partners.extend(other.partners.iter().cloned());
         if self.parts.is_empty() || other.parts.is_empty() {
             self.parts.clear();
         } else {
@@ -62,8 +67,8 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
     for (side, analysis) in edits.sides.iter().enumerate() {
         let leading = callers(analysis, replaced().map(|(edit, _)| edit.ids[side]), usize::MAX);
         for edit in &edits.all {
-            if let Some(why) = passes_otherwise(edits, edit, side, &leading) {
-                found.wait(side, edit.ids[side], why);
+            if let Some((why, callee)) = passes_otherwise(edits, edit, side, &leading) {
+                found.wait(side, edit.ids[side], why, callee);
             }
         }
         for (inner, below) in replaced() {
@@ -72,6 +77,15 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
                 all.iter().filter(|(outer, work)| outer.ids != inner.ids && work.depends_on(below, side))
             {
                 let function = outer.ids[side];
+                // A fix of the standard library moves no mere comparison into a distant function of another package.
+                let [here, there] = [function, callee].map(|id| analysis.name(id));
+                if names::is_standard(there)
+                    && names::package(here) != names::package(there)
+                    && !work.belongs_with(below)
+                    && !callers(analysis, [callee], MOVE_DEPTH).contains(&function)
+                {
+                    continue;
+                }
                 if above.get_or_init(|| callers(analysis, [callee], usize::MAX)).contains(&function)
                     || may_call_indirectly(analysis, function, callee)
                     || work.belongs_with(below) && messages::feeds(analysis, callee, function)
@@ -80,6 +94,7 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
                         side,
                         function,
                         format!("shares its work with {} in another way", analysis.name(callee)),
+                        Some(analysis.name(callee)),
                     );
                 }
             }
@@ -92,11 +107,17 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
                     side,
                     id,
                     format!("reads the result of {callee} in another way than the other build"),
+                    Some(callee),
                 );
             }
         }
         if let Some(sender) = messages::sender_of_new_kind(edits, edit) {
-            found.wait(0, edit.ids[0], format!("has no case for a message that the new {sender} sends"));
+            found.wait(
+                0,
+                edit.ids[0],
+                format!("has no case for a message that the new {sender} sends"),
+                None,
+            );
         }
     }
     for (first, earlier) in replaced() {
@@ -111,8 +132,10 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
 }
 
 impl Mixed {
-    fn wait(&mut self, side: usize, function: Id, why: String) {
-        self.awaited[side].entry(function).or_insert(Wait { why, parts: Vec::new() }).parts.clear();
+    fn wait(&mut self, side: usize, function: Id, why: String, partner: Option<&str>) {
+        let wait = self.awaited[side].entry(function).or_insert(Wait { why, ..Wait::default() });
+        wait.parts.clear();
+        wait.partners.extend(partner.map(str::to_owned));
     }
 
     /// No goroutine may have called the first function in one build, and call the second in the other.
@@ -147,7 +170,7 @@ impl Mixed {
                 if !parts.is_empty() {
                     has_caller = true;
                     let why = format!("calls {first} and then {second}, which change together");
-                    let wait = Wait { why, parts };
+                    let wait = Wait { why, parts, partners: [first, second].map(str::to_owned).into() };
                     self.awaited[side]
                         .entry(*function)
                         .and_modify(|known| known.merge(&wait))
@@ -219,20 +242,21 @@ fn may_call_indirectly(analysis: &Analysis<'_, '_>, function: Id, callee: Id) ->
         && callers(analysis, [callee], 1).into_iter().any(is_value)
 }
 
-/// Why the arguments of a frame on one side don't suit the functions of the other. `leading` reach a replaced function.
-fn passes_otherwise(
-    edits: &Edits<'_, '_>,
-    edit: &Edit<'_>,
+/// Why the arguments of a frame on one side don't suit the functions of the other, and the callee if it is known.
+/// `leading` reach a replaced function.
+fn passes_otherwise<'d>(
+    edits: &Edits<'_, 'd>,
+    edit: &Edit<'d>,
     side: usize,
     leading: &BTreeSet<Id>,
-) -> Option<String> {
+) -> Option<(String, Option<&'d str>)> {
     // The compiler passes the bytes of a string itself to a function that doesn't write to them.
     const COPY: Input<'_> = Input::Symbol("runtime.stringtoslicebyte");
     let (analysis, function) = (&edits.sides[side], edit.ids[side]);
     analysis.targets(function).find(|id| leading.contains(id))?;
     let [here, there] = [side, 1 - side].map(|side| Uses::of(edits.sides[side].program, edit.ids[side]));
     if here.keeps_more_than(&there) {
-        return Some(ON_STACK.to_owned());
+        return Some((ON_STACK.to_owned(), None));
     }
     let (body, ours, theirs) = (analysis.body(function), &edit.outputs[side], &edit.outputs[1 - side]);
     let is_allocator =
@@ -248,10 +272,11 @@ fn passes_otherwise(
                 && !is_only_copied_here
                 && (!other.inputs.contains(&Input::Frame) || lacking().any(is_allocator))
             {
-                return Some(ON_STACK.to_owned());
+                return Some((ON_STACK.to_owned(), Some(analysis.name(callee))));
             }
             let differs = lacking().any(|input| *input == COPY || is_replaced && *input != Input::Frame);
-            differs.then(|| format!("passes other arguments to {name} than the other build"))
+            let why = || format!("passes other arguments to {name} than the other build");
+            differs.then(|| (why(), Some(analysis.name(callee))))
         })
     };
     ours.iter().filter(|output| !output.is_among(theirs)).find_map(why)

@@ -29,6 +29,8 @@ pub(crate) enum Apart {
     Captures,
     /// Its first bytes can't become a jump.
     Entry,
+    /// Its old callers depend on its old version, and may never return.
+    Callers,
     Start,
 }
 
@@ -38,6 +40,7 @@ impl Apart {
             Self::Signature => "has another signature",
             Self::Dictionary => "is generic, and its callers pass other dictionaries",
             Self::Entry => "has first bytes that can't become a jump",
+            Self::Callers => "changes together with its callers",
             Self::Captures | Self::Start => "has no certain partner in the new build",
         }
     }
@@ -179,7 +182,7 @@ impl<'p, 'd> Pairs<'p, 'd> {
                 }
             }
             functions.retain(|at| {
-                self.all[*at].apart = self.why_apart(&self.all[*at], has_other_dictionary);
+                self.all[*at].apart = self.why_apart(&self.all[*at], has_other_dictionary, options);
                 spreading.extend(self.all[*at].apart.map(|_| *at));
                 self.all[*at].apart.is_none()
             });
@@ -189,7 +192,7 @@ impl<'p, 'd> Pairs<'p, 'd> {
         }
     }
 
-    fn why_apart(&self, pair: &Pair, has_other_dictionary: bool) -> Option<Apart> {
+    fn why_apart(&self, pair: &Pair, has_other_dictionary: bool, options: &Options) -> Option<Apart> {
         let symbol = self.old.symbol(pair.old);
         let is_alone = self.of_old[pair.old as usize].len() == 1 && !pair.is_tried;
         match () {
@@ -198,6 +201,7 @@ impl<'p, 'd> Pairs<'p, 'd> {
             () if !self.has_same_signature(pair) => Some(Apart::Signature),
             () if has_other_dictionary && symbol.name.contains("[go.shape.") => Some(Apart::Dictionary),
             () if self.trampoline(pair.old, Jump::default()).is_none() => Some(Apart::Entry),
+            () if options.unredirected.contains(symbol.name) => Some(Apart::Callers),
             () => None,
         }
     }

@@ -2,6 +2,7 @@
 
 mod blame;
 mod candidate;
+mod frames;
 mod hooks;
 mod layout;
 mod merge;
@@ -20,7 +21,7 @@ use suture_advisory::recipe::Take;
 use suture_delta::report::Report;
 use suture_text::page::counted;
 
-use self::candidate::{Candidate, Span};
+use self::candidate::{Candidate, Method, Span};
 use self::merge::Merger;
 use self::trees::Trees;
 use super::recipe::Recipe;
@@ -90,6 +91,8 @@ impl<'a> GoFixes<'a> {
             (options.iter().map(draft).collect(), Search::among(&options));
         for (number, candidate) in candidates.iter().enumerate() {
             tracing::debug!(number, %candidate);
+            // Another candidate may contain upstream's version of the fix that a recipe replaces.
+            search.preferred.extend((candidate.method == Method::Recipe).then_some(number));
             if let Some(why) = layout::obstacle(candidate, &mut trees, order.running.unwrap_or_default()) {
                 search.reject(number, why);
             }
@@ -156,6 +159,19 @@ impl Ports for GoFixes<'_> {
             (0..all.len()).filter(|other| blame::repeats(&all[*other], &all[number], symbol)).collect()
         };
         self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &repeating));
+    }
+
+    fn edits(&self, change: usize, functions: &BTreeSet<String>) -> bool {
+        frames::edits(&self.candidates[change], functions)
+    }
+
+    fn lacked_in(&self, changes: &BTreeSet<usize>, functions: &BTreeSet<String>) -> BTreeSet<usize> {
+        let numbered: Vec<_> = changes.iter().map(|number| (*number, &self.candidates[*number])).collect();
+        frames::lacked(&numbered, functions)
+    }
+
+    fn retry(&mut self, reasons: &BTreeSet<String>) {
+        self.search.retry(reasons);
     }
 
     fn tests(&self, change: usize) -> Vec<Test> {

@@ -17,8 +17,12 @@ pub(crate) struct Failure {
 pub(crate) struct Search {
     /// For each fix, its candidates from the best to the worst.
     options: Vec<Vec<usize>>,
+    /// They enter a trial first, so a conflict refuses the other side.
+    pub(crate) preferred: Set,
     accepted: Set,
     refused: BTreeMap<usize, String>,
+    /// The refused candidates whose only obstacle is a conflict.
+    conflicting: Set,
     /// A trial has at most half of the suspects of each.
     unexplained: Vec<Failure>,
 }
@@ -43,7 +47,9 @@ impl Search {
         // A fix whose candidate conflicts gets its next one, in the same build.
         loop {
             let (size, mut found) = (trial.len(), BTreeMap::new());
-            for candidate in self.pending(&trial, &conflicts) {
+            let pending = self.pending(&trial, &conflicts);
+            for &candidate in pending.intersection(&self.preferred).chain(pending.difference(&self.preferred))
+            {
                 if self.must_wait(candidate, &trial) {
                     continue;
                 }
@@ -63,6 +69,7 @@ impl Search {
             }
         }
         if trial == self.accepted {
+            self.conflicting.extend(conflicts.keys());
             self.refused.extend(conflicts);
             return None;
         }
@@ -81,6 +88,15 @@ impl Search {
     pub(crate) fn reject(&mut self, candidate: usize, why: String) {
         self.refused.insert(candidate, why);
         self.accepted.clear();
+    }
+
+    /// Forgets the refusals for these reasons, and the conflicts that those candidates may resolve.
+    /// Only a fix without an accepted candidate is then tried again.
+    pub(crate) fn retry(&mut self, reasons: &BTreeSet<String>) {
+        if self.refused.values().any(|why| reasons.contains(why)) {
+            let conflicting = std::mem::take(&mut self.conflicting);
+            self.refused.retain(|candidate, why| !reasons.contains(why) && !conflicting.contains(candidate));
+        }
     }
 
     /// The members of a trial that have passed no earlier one.
@@ -191,6 +207,14 @@ mod tests {
         let mut search = Search::new(vec![vec![0, 3], vec![1, 4], vec![2]]);
         let merges = &mut |trial: &Set| if trial.first() < Some(&2) { Err(String::new()) } else { Ok(()) };
         assert_eq!(search.next(merges), Some([2, 3, 4].into()));
+    }
+
+    #[test]
+    fn a_preferred_candidate_wins_a_conflict() {
+        let mut search = Search { preferred: [1].into(), ..Search::new(vec![vec![0, 2], vec![1]]) };
+        let merges =
+            &mut |trial: &Set| if trial.is_superset(&[0, 1].into()) { Err(String::new()) } else { Ok(()) };
+        assert_eq!(search.next(merges), Some([1, 2].into()));
     }
 
     #[test]

@@ -8,6 +8,8 @@ const VALUE: &str = "--value";
 const CLASS: &str = "--class";
 /// No option: the record says that Suture has rewritten the fix, and by which rules.
 const REWRITE: &str = "--rewrite 1";
+/// No option either: Suture makes this choice for a fix that would have to wait for a connection.
+const UNREDIRECTED: &str = "--unredirected";
 const IGNORE: &str = "--ignore-symbol";
 
 /// What the author says about a change that would be refused otherwise.
@@ -19,6 +21,9 @@ pub struct Choices {
     pub types: Vec<TypeChoice>,
     /// The symbols whose differences don't count.
     pub ignore_symbol: Vec<String>,
+    /// The changed functions of Go whose old callers keep the old version.
+    #[serde(default)]
+    pub unredirected: Vec<String>,
     /// The only classes to take from a jar.
     pub classes: Vec<String>,
     /// Each new field with its value in live objects.
@@ -38,6 +43,7 @@ impl Choices {
         let values = self.values.iter().map(|(field, value)| format!("{VALUE} {field}={value}"));
         let mut choices: Vec<String> =
             data.chain(types).chain(ignored).chain(classes).chain(values).collect();
+        choices.extend(self.unredirected.iter().map(|name| format!("{UNREDIRECTED} {name}")));
         choices.extend(self.rewrite.as_ref().map(|_| REWRITE.to_owned()));
         choices.sort();
         choices.dedup();
@@ -48,6 +54,7 @@ impl Choices {
     pub fn read(choices: &[String]) -> Result<Self, String> {
         let (mut data, mut types, mut ignore_symbol, mut classes, mut values) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut unredirected = Vec::new();
         for choice in choices.iter().filter(|choice| *choice != REWRITE) {
             match choice.split_once(' ') {
                 Some((DATA, value)) => data.push(value.parse()?),
@@ -55,6 +62,7 @@ impl Choices {
                 Some((VALUE, value)) => values.push(field_value(value)?),
                 Some((CLASS, value)) => classes.push(value.to_owned()),
                 Some((IGNORE, value)) => ignore_symbol.push(value.to_owned()),
+                Some((UNREDIRECTED, value)) => unredirected.push(value.to_owned()),
                 _ => return Err(format!("`{}` is not a choice that is known", choice.escape_debug())),
             }
         }
@@ -62,6 +70,7 @@ impl Choices {
             data,
             types,
             ignore_symbol,
+            unredirected,
             classes,
             values,
             rewrite: choices.iter().any(|choice| choice == REWRITE).then(Vec::new),
@@ -98,6 +107,7 @@ mod tests {
             "--ignore-symbol built at",
             "--type a=compatible: why",
             "--type ns::row=hooks",
+            "--unredirected a.f",
             "--value a.B.c=\"d=e\"",
         ]
         .map(str::to_owned);

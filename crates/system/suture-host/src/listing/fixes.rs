@@ -32,8 +32,21 @@ pub struct Fix {
 pub struct InProcess<'a> {
     /// The fix.
     pub fix: &'a Fix,
-    /// Why it doesn't protect the process.
-    pub obstacle: Option<String>,
+    /// Its patches in the process.
+    patches: Vec<Applied>,
+    /// Whether all that the process needs are on.
+    is_on: bool,
+}
+
+impl InProcess<'_> {
+    /// Why it doesn't protect the process against a vulnerability that it closes.
+    pub fn obstacle(&self, id: &str) -> Option<String> {
+        let record = self.fix.record.as_ref().filter(|_| self.is_on);
+        self.patches.iter().find_map(|patch| {
+            let unrelated = record.and_then(|record| record.unrelated_code.get(&patch.build_id)?.get(id));
+            patch.obstacle_besides(unrelated.unwrap_or(&BTreeSet::new()))
+        })
+    }
 }
 
 /// Where `suture fix`, which signs nothing, keeps the result of a bundle's probe.
@@ -73,8 +86,10 @@ pub fn read(named: &[PathBuf], usual: &[PathBuf], cases: Option<&Path>) -> Resul
 pub fn in_process<'a>(fixes: &'a [Fix], service: &Service, pid: i32) -> Vec<InProcess<'a>> {
     let Some(process) = examine(fixes, service, pid) else { return Vec::new() };
     let running = fixes.iter().filter(|fix| fix.runs_in(&process)).filter_map(|fix| {
-        let obstacle = process.patches.iter().filter(|patch| fix.has(&patch.id)).find_map(Applied::obstacle);
-        (obstacle.is_some() || fix.is_whole_in(&process)).then_some(InProcess { fix, obstacle })
+        let patches: Vec<_> = process.patches.iter().filter(|patch| fix.has(&patch.id)).cloned().collect();
+        let has_old_code = patches.iter().any(|patch| !patch.old_code.is_empty());
+        let is_on = fix.is_in(&process, Applied::is_in_force);
+        (has_old_code || is_on).then_some(InProcess { fix, patches, is_on })
     });
     running.collect()
 }
@@ -178,9 +193,13 @@ impl Fix {
 
     /// A fix of a program and its library closes nothing while one of its deltas is off.
     pub(super) fn is_whole_in(&self, process: &Process) -> bool {
+        self.is_in(process, Applied::protects)
+    }
+
+    fn is_in(&self, process: &Process, counts: fn(&Applied) -> bool) -> bool {
         self.deltas.iter().all(|(id, build)| {
             process.builds.iter().all(|loaded| loaded.build_id != *build)
-                || process.patches.iter().any(|patch| patch.id == *id && patch.protects())
+                || process.patches.iter().any(|patch| patch.id == *id && counts(patch))
         })
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use suture_builder::{Complaint, FixState, Pair, Ports, Tester, Trial};
+use suture_delta::report::{LastingWait, Report};
 use suture_proposal::update::Fate;
 
 use super::{Built, Observer, Outcome, Ported, obstacles, rewrite};
@@ -21,6 +22,23 @@ pub(super) struct Trials<'a> {
     pub(super) observer: &'a mut dyn Observer,
     /// The JVMs that say which conditions of a trial hold.
     pub(super) witnesses: &'a [i32],
+    pub(super) waits: Waits,
+}
+
+/// The waits for parked goroutines that have refused a trial. One idle connection would block the whole patch, or its revert.
+#[derive(Default)]
+pub(super) struct Waits {
+    found: Vec<LastingWait>,
+    /// The callees that stay in their old version for old frames, which then need no wait.
+    unredirected: BTreeSet<String>,
+    has_retried: bool,
+}
+
+fn reason(LastingWait { function, why, .. }: &LastingWait) -> String {
+    format!(
+        "`{function}` {why}, and a goroutine may stay in it for as long as a connection or a loop lasts, \
+         which would keep all fixes from being applied or reverted"
+    )
 }
 
 impl Trials<'_> {
@@ -28,7 +46,7 @@ impl Trials<'_> {
         let (mut tester, mut had_transient_failure) = (Tester::default(), false);
         let (best, accepted, tests) = loop {
             let (mut best, mut accepted) = (None, BTreeSet::new());
-            while let Some(changes) = self.fixes.next_trial() {
+            while let Some(changes) = self.fixes.next_trial().or_else(|| self.retry_waiting(&accepted)) {
                 best = match self.trial(&changes)? {
                     Trial::Passed(result) => Some(result),
                     Trial::Unchanged => None,
@@ -56,7 +74,12 @@ impl Trials<'_> {
             self.observer.builds(pair)?;
             [effective, idle] = self.effective(&accepted, built)?;
         }
+        let parked = best.iter().flat_map(|(built, _)| &built.whole.report.parked.old_code);
+        let lacked: Vec<_> =
+            parked.map(|(name, parts)| (name, self.fixes.lacked_in(&accepted, parts))).collect();
         let result = |(fix, state)| {
+            let spares = |(_, changes): &&(_, BTreeSet<_>)| matches!(&state, FixState::Accepted(change) if !changes.contains(change));
+            let unrelated = lacked.iter().filter(spares).map(|(name, _)| (*name).clone()).collect();
             let (fate, draft, tests) = match state {
                 FixState::Accepted(change) if effective.contains(&change) => {
                     (Fate::Live, None, tests.get(&change).cloned())
@@ -72,10 +95,37 @@ impl Trials<'_> {
             };
             let may_be_transient =
                 matches!(fate, Fate::Open(_)) && (had_transient_failure || self.fixes.lacks_source(fix));
-            Ported { fate, draft, tests: tests.unwrap_or_default(), may_be_transient }
+            Ported { fate, draft, tests: tests.unwrap_or_default(), may_be_transient, unrelated }
         };
         let results = self.fixes.states().into_iter().enumerate().map(result).collect();
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
+    }
+
+    /// The first trial for the fixes that have no port without a wait. Their old frames then stay wholly in old code.
+    fn retry_waiting(&mut self, accepted: &BTreeSet<usize>) -> Option<BTreeSet<usize>> {
+        if std::mem::replace(&mut self.waits.has_retried, true) {
+            return None;
+        }
+        let is_avoidable = |wait: &&LastingWait| {
+            wait.calls_partners
+                && !wait.partners.is_empty()
+                && !accepted.iter().any(|change| self.fixes.edits(*change, &wait.partners))
+        };
+        let avoidable: Vec<_> = self.waits.found.iter().filter(is_avoidable).collect();
+        self.fixes.retry(&avoidable.iter().copied().map(reason).collect());
+        let trial = self.fixes.next_trial()?;
+        self.waits.unredirected = avoidable.iter().flat_map(|wait| wait.partners.clone()).collect();
+        Some(trial)
+    }
+
+    fn lasting_waits(&mut self, report: &Report) -> Vec<Complaint> {
+        self.waits.found.extend_from_slice(&report.parked.waits);
+        let complaint = |wait: &LastingWait| {
+            let is_changed = report.parked.old_code.contains_key(&wait.function);
+            let cause = wait.partners.first().filter(|_| !is_changed).unwrap_or(&wait.function);
+            Complaint::about(cause, reason(wait))
+        };
+        report.parked.waits.iter().map(complaint).collect()
     }
 
     /// The accepted changes that alter the program, and those that are known to leave it as it is.
@@ -103,7 +153,9 @@ impl Trials<'_> {
     fn trial(&mut self, changes: &BTreeSet<usize>) -> Result<Trial<(Built, Pair)>, Failure> {
         let options = changes.iter().flat_map(|change| self.fixes.options(*change)).cloned();
         let choices = match Choices::read(&Vec::from_iter(options.collect::<BTreeSet<_>>())) {
-            Ok(choices) => choices,
+            Ok(choices) => {
+                Choices { unredirected: self.waits.unredirected.iter().cloned().collect(), ..choices }
+            }
             Err(why) => return Ok(Trial::Failed(vec![Complaint::about("", why)])),
         };
         let (pair, fix) = match self.fixes.build(changes, &mut |what| self.observer.step(what)) {
@@ -119,7 +171,9 @@ impl Trials<'_> {
             &Settings { choices, ..self.settings.clone() },
             self.observer,
         )?;
-        let complaints = [Complaint::of_report(&compared.report), self.old_state(&pair, &compared)].concat();
+        let (refusals, waits) =
+            (Complaint::of_report(&compared.report), self.lasting_waits(&compared.report));
+        let complaints = [refusals, self.old_state(&pair, &compared), waits].concat();
         Ok(match compared.delta {
             _ if !complaints.is_empty() => Trial::Failed(complaints),
             None => Trial::Unchanged,

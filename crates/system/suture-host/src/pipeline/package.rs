@@ -5,7 +5,7 @@ use suture_builder::{
     build_package, package_series,
 };
 
-use super::fixes::Trials;
+use super::fixes::{Trials, Waits};
 use super::series::Job;
 use super::{Built, Observer, Outcome, Package, PackageFix, Request, single_patch, stages, unsplit};
 use crate::builds::{failure, of_process};
@@ -112,7 +112,7 @@ fn compiled_jar(
             let fixes = &mut JarFixes::fetch(name, running, fixes, &mut |what| observer.step(what)).map_err(failed)?;
             let artifact = &fixes.path();
             observer.artifact(artifact)?;
-            Trials { fixes, artifact, settings, observer, witnesses }.run()
+            Trials { fixes, artifact, settings, observer, witnesses, waits: Waits::default() }.run()
         }
         (Release::Maven(name, running), PackageFix::Patches(paths)) if single_patch(paths).is_some() => {
             let patch = files::read(&paths[0], "the patch")?;

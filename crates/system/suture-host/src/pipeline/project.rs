@@ -7,7 +7,7 @@ use suture_builder::{
     BuildError, Builds, Coverage, GoError, GoFixes, ModuleChange, ModuleFix, Order, Pair, Recipe,
 };
 
-use super::fixes::Trials;
+use super::fixes::{Trials, Waits};
 use super::series::Job;
 use super::{Built, Observer, Outcome, Project, ProjectFix, Request, single_patch, stages};
 use crate::Failure;
@@ -52,7 +52,8 @@ pub(super) fn run(
                     observer.step(what);
                 },
             );
-            return Trials { fixes, artifact, settings, observer, witnesses: &[] }.run();
+            return Trials { fixes, artifact, settings, observer, witnesses: &[], waits: Waits::default() }
+                .run();
         }
         ProjectFix::Modules { changes, only } => {
             if recipe().is_err() && suture_builder::has_locked_crates(source) && !only.is_empty() {

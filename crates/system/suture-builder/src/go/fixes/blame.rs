@@ -20,7 +20,7 @@ pub(super) fn rate(place: &Place, file: &FileChange) -> Match {
 }
 
 /// The digests of the edits that a file makes to the declarations in the name of a symbol.
-fn edits(symbol: &str, file: &FileChange) -> impl Iterator<Item = u64> {
+pub(super) fn edits(symbol: &str, file: &FileChange) -> impl Iterator<Item = u64> {
     let name = symbol.split('[').next().filter(|_| is_of_package(symbol, &file.package)).unwrap_or_default();
     let method = symbol.rsplit_once(']').filter(|_| !name.is_empty()).unwrap_or_default().1;
     let names = words(name.rsplit('/').next().unwrap_or_default()).skip(1).chain(words(method));

@@ -1,5 +1,6 @@
 //! Lists the patches of a process, each with the old code that goes on.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -158,7 +159,12 @@ impl fmt::Display for OldCode {
 impl Applied {
     /// Whether only new code can run.
     pub fn protects(&self) -> bool {
-        self.state == PatchState::On && self.is_complete() && self.old_code.is_empty()
+        self.is_in_force() && self.old_code.is_empty()
+    }
+
+    /// Whether each new call runs new code.
+    pub(crate) fn is_in_force(&self) -> bool {
+        self.state == PatchState::On && self.is_complete()
     }
 
     /// Whether another operation would have nothing to do.
@@ -168,7 +174,17 @@ impl Applied {
 
     /// Its old code in words, if it has any.
     pub(crate) fn obstacle(&self) -> Option<String> {
-        let all: Vec<_> = self.old_code.iter().map(ToString::to_string).collect();
+        self.obstacle_besides(&BTreeSet::new())
+    }
+
+    /// The same without the goroutines and closures of these functions.
+    pub(crate) fn obstacle_besides(&self, functions: &BTreeSet<String>) -> Option<String> {
+        let counts = |code: &&OldCode| {
+            let OldCode { function, goroutines, closures, .. } = (*code).clone();
+            function.as_ref().is_none_or(|function| !functions.contains(function))
+                || **code != OldCode { function, goroutines, closures, ..UNKNOWN }
+        };
+        let all: Vec<_> = self.old_code.iter().filter(counts).map(ToString::to_string).collect();
         (!all.is_empty()).then(|| suture_text::page::listed(&all, 3))
     }
 }
