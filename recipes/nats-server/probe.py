@@ -16,11 +16,13 @@ def connect(port: int) -> socket.socket:
     return socket.create_connection(("127.0.0.1", port), 20)
 
 
-def ask(peer: socket.socket, request: bytes, end: bytes = b"PONG\r\n") -> bytes:
+def ask(peer: socket.socket, request: bytes, end: bytes = b"PONG\r\n", is_last: bool = False) -> bytes:
     """The answer up to `end`, or until the server hangs up."""
     answer = b""
     try:
         peer.sendall(request)
+        if is_last:
+            peer.shutdown(socket.SHUT_WR)
         while end not in answer and (more := peer.recv(65536)):
             answer += more
     except ConnectionError:
@@ -95,9 +97,9 @@ def request_info(sender: socket.socket, verb: bytes, headers: bytes, holds: bool
     return request
 
 
-def survives(peer: socket.socket, request: bytes) -> bool:
+def survives(peer: socket.socket, request: bytes, is_last: bool = False) -> bool:
     """The server hangs up in any case. A second connection shows whether it still runs."""
-    ask(peer, request, b"never sent")
+    ask(peer, request, b"never sent", is_last)
     try:
         return b"PONG" in ask(connect(4222), greeting("app"))
     except ConnectionError:
@@ -124,7 +126,9 @@ def fragments() -> bool:
 
 
 def frame_length() -> bool:
-    return survives(websocket(), b"\x82\xff\x80" + bytes(12))
+    # The header has 14 bytes, so 2**63 - 14 is the first length whose end overflows.
+    lengths = (2**62, 2**63 - 15, 2**63 - 14, 2**63 - 1, 2**63, 2**64 - 1)
+    return all(survives(websocket(), b"\x82\xff" + length.to_bytes(8, "big") + bytes(5), True) for length in lengths)
 
 
 def early_subscription() -> bool:
