@@ -154,7 +154,13 @@ def repeated_name() -> bool:
 
 
 def leaf_identity() -> bool:
-    return b"forged" not in request_info(client("app", 7422), b"HMSG", FORGED)
+    # Only the subscribers that the server visits after the import can get a damaged copy, and a wildcard is among them.
+    local, headers = client("app"), FORGED + b"After: 2\r\n"
+    ask(local, b"SUB service.%s 1\r\nSUB *.%s 2\r\nSUB > 3\r\nPING\r\n" % (UNIQUE, UNIQUE))
+    leaf = client("app", 7422)
+    request = request_info(leaf, b"HMSG", headers)
+    ask(leaf, b"PING\r\n")
+    return b"forged" not in request and ask(local, b"PING\r\n").count(b"NATS/1.0\r\n%s\r\nEND" % headers) == 3
 
 
 def repeated_header() -> bool:
