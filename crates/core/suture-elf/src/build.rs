@@ -298,11 +298,16 @@ impl<'d> Build<'d> {
             }
             let is_loaded = |index: u32| self.sections.get(index as usize).is_some_and(Section::is_loaded);
             if raw.sh_flags(ENDIAN).0 & elf::SHF_ALLOC.0 != 0 {
-                self.dynamic_relocations.extend(entries.iter().map(|entry| DynamicRelocation {
-                    address: entry.r_offset(ENDIAN),
-                    kind: entry.r_type(ENDIAN, false).0,
-                    symbol: entry.r_sym(ENDIAN, false),
-                    addend: entry.r_addend(ENDIAN),
+                self.dynamic_relocations.extend(entries.iter().map(|entry| {
+                    let kind = entry.r_type(ENDIAN, false).0;
+                    // The loader ignores the addend of these. `-z mark-plt` stores the place of the PLT stub there.
+                    let has_addend = !matches!(kind, kind::GLOB_DAT | kind::JUMP_SLOT);
+                    DynamicRelocation {
+                        address: entry.r_offset(ENDIAN),
+                        kind,
+                        symbol: entry.r_sym(ENDIAN, false),
+                        addend: if has_addend { entry.r_addend(ENDIAN) } else { 0 },
+                    }
                 }));
             } else if is_loaded(raw.sh_info(ENDIAN)) && symbols.0 != 0 {
                 self.relocations.extend(entries.iter().map(|entry| Relocation {

@@ -29,7 +29,7 @@ pub struct DynamicRelocation {
     pub kind: u32,
     /// Index into [`Build::dynamic_symbols`](crate::Build::dynamic_symbols); 0 for none.
     pub symbol: u32,
-    /// Added to the symbol, or the value itself.
+    /// Added to the symbol, or the value itself. It is 0 for the types whose addend the loader ignores.
     pub addend: i64,
 }
 

@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use object::{Object as _, ObjectSection as _};
+
 use crate::support::{Pair, Target};
 
 /// The operations in order, and whether new code runs after each.
@@ -100,6 +102,25 @@ scenarios! {
     clang_o0_lld_opened: start_opener, "clang -O0 -fuse-ld=lld";
     clang_without_plt_lld: start_host, "clang -O2 -fno-plt -fcf-protection=full -fuse-ld=lld";
     clang_thin_lto: start_host, "clang -O2 -flto=thin -fuse-ld=lld";
+}
+
+/// `-z mark-plt` needs binutils 2.42, so this test writes the addends that the option would write.
+#[test]
+fn the_addends_of_a_marked_plt_are_ignored() {
+    const JUMP_SLOT: u8 = 7;
+    let pair = Pair::build("c/library.c", "gcc -O2 -shared -fPIC");
+    for path in [&pair.old, &pair.new] {
+        let mut bytes = std::fs::read(path).unwrap();
+        let file = object::File::parse(&*bytes).unwrap();
+        let (start, len) = file.section_by_name(".rela.plt").unwrap().file_range().unwrap();
+        let stubs = (file.section_by_name(".plt").unwrap().address()..).step_by(16).skip(1);
+        let entries = bytes[start as usize..][..len as usize].as_chunks_mut::<24>().0;
+        for (entry, stub) in entries.iter_mut().zip(stubs).filter(|(entry, _)| entry[8] == JUMP_SLOT) {
+            entry[16..].copy_from_slice(&stub.to_le_bytes());
+        }
+        std::fs::write(path, bytes).unwrap();
+    }
+    whole_scenario(&pair, pair.start_host(C_HOST, "gcc -O2"));
 }
 
 /// An upgrade puts another build under the library's name; what is mapped counts.

@@ -52,7 +52,9 @@ pub(super) fn bound_in(
         let is_address = matches!(relocation.kind, R_X86_64_64 | R_X86_64_GLOB_DAT);
         let defined = defined.iter().find(|(number, _)| *number == relocation.symbol);
         if let Some((_, found)) = defined.filter(|_| is_address) {
-            let address = memory.read_u64(relocation.place)?.wrapping_sub(relocation.addend);
+            // The loader ignores the addend of a GOT slot.
+            let addend = if relocation.kind == R_X86_64_64 { relocation.addend } else { 0 };
+            let address = memory.read_u64(relocation.place)?.wrapping_sub(addend);
             return Ok(Some(Found { address, ..*found }));
         }
     }
