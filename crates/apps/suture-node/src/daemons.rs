@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
-use suture_agent::Settings;
+use suture_agent::{Account, Settings};
 use suture_host::software::{self, Running};
 use suture_os::sockets::{Protocol, listening};
 use suture_proposal::consensus::Role;
@@ -23,6 +23,13 @@ pub fn by_name(pids: &[i32]) -> BTreeMap<String, Vec<i32>> {
         all.entry(software::name(pid)).or_default().push(pid);
     }
     all
+}
+
+/// Those that root or a system account runs, or else all. A check of an ordinary user's port would fail at that user's will.
+pub fn to_check(pids: &[i32]) -> Vec<i32> {
+    let is_of_system = |pid: &i32| Account::of(crate::observe::user(*pid)) == Account::System;
+    let system: Vec<_> = pids.iter().copied().filter(is_of_system).collect();
+    if system.is_empty() { pids.to_vec() } else { system }
 }
 
 /// Whether one of them waits for clients of the network.

@@ -15,6 +15,9 @@ use crate::namespaces::network;
 const DELETED: &str = " (deleted)";
 /// The capacity of the build-id cache. A full cache is cleared.
 const PROGRAMS_MAX: usize = 50_000;
+/// How many forks are followed back.
+const GENERATIONS_MAX: usize = 16;
+const NOBODY: u32 = 65_534;
 
 /// Identifies a program file by device, inode and ctime.
 type FileKey = (u64, u64, i64, i64);
@@ -202,6 +205,7 @@ pub(crate) fn process(pid: i32, builds: Vec<String>, patches: Vec<(String, Patch
         pid,
         name: suture_os::process::name(pid),
         program: program(pid).unwrap_or_default(),
+        user: user(pid),
         units: processes::units(pid),
         builds,
         patches,
@@ -217,9 +221,24 @@ pub(crate) fn program(pid: i32) -> Option<String> {
     Some(program.strip_suffix(DELETED).unwrap_or(&program).to_owned())
 }
 
+/// The process of the same program that has forked a process.
+fn forked_from(pid: i32) -> Option<i32> {
+    suture_os::process::forked_from(pid).filter(|parent| file_key(*parent) == file_key(pid))
+}
+
+/// The process that a forked child descends from, or else the process itself.
+pub(crate) fn leader(pid: i32) -> i32 {
+    std::iter::successors(Some(pid), |pid| forked_from(*pid)).take(GENERATIONS_MAX).last().unwrap_or(pid)
+}
+
+/// The user of its leader. A process that has already ended counts as one of `nobody`.
+pub(crate) fn user(pid: i32) -> u32 {
+    suture_os::process::user(leader(pid)).unwrap_or(NOBODY)
+}
+
 fn origin(pid: i32) -> Origin {
     Origin {
-        parent: suture_os::process::forked_from(pid).filter(|parent| file_key(*parent) == file_key(pid)),
+        parent: forked_from(pid),
         age: suture_os::process::age(pid).unwrap_or_default(),
         arguments: arguments(pid),
         network: network(pid),

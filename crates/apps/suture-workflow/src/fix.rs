@@ -444,10 +444,14 @@ impl Request<'_> {
                 .iter_mut()
                 .for_each(|(name, pids)| *pids = now.remove(name).unwrap_or_default());
             voice.step(&format!("applying {}, and watching it for {:?}", update.name(), self.probation));
+            let checked = finding
+                .processes
+                .iter()
+                .map(|(name, pids)| daemons::describe(name, &daemons::to_check(pids)));
             let refusal = Keeper::locked()?.keep(
                 &update.name(),
                 (&bundle, &probed),
-                &finding.daemons(),
+                &checked.collect::<Vec<_>>(),
                 self.probation,
                 voice,
             )?;

@@ -125,6 +125,8 @@ pub struct Process {
     pub name: String,
     /// The path of its program.
     pub program: String,
+    /// Its real user id. A forked child has that of the process that it descends from.
+    pub user: u32,
     /// The systemd units that it belongs to, with and without `.service`.
     pub units: Vec<String>,
     /// The build-ids of its program and libraries.

@@ -14,6 +14,7 @@
 //!
 //! In a fleet, a [`member::Member`] stands between the caller and the agent.
 
+mod account;
 mod catalog;
 mod health;
 mod later_builds;
@@ -28,6 +29,7 @@ mod signals;
 mod signers;
 mod status;
 
+pub use account::Account;
 pub use catalog::{Bundle, DataBoundary, Delta, Origin, PatchState, Process, SwitchOn, Verdict};
 pub use health::{Check, Probe};
 pub use link::{

@@ -15,6 +15,7 @@ pub(crate) use self::directed::Direction;
 use self::ends::Counted;
 pub(crate) use self::ends::Harm;
 use self::roles::{Life, Place};
+use crate::account::Account;
 use crate::catalog::{Bundle, Process, Verdict, relate_all};
 use crate::messages::{Effect, Goal, Input, Order, Outcome, Refusal, Report};
 use crate::probation::{Blame, Trial};
@@ -38,6 +39,17 @@ pub(crate) struct TrackedProcess {
     /// Since when the new code of each bundle runs in it.
     on_since: BTreeMap<String, Duration>,
     life: Life,
+}
+
+impl TrackedProcess {
+    pub(crate) fn account(&self) -> Account {
+        self.life.account
+    }
+
+    /// The name under which its end is counted.
+    fn counted_as(&self) -> String {
+        self.account().counted_as(&self.process.program)
+    }
 }
 
 /// A refusal and the time of the next retry.
@@ -350,7 +362,9 @@ impl Agent {
             due.filter(|(_, due)| !due.is_empty()).map(|(digest, due)| (digest.clone(), due)).collect();
         for (digest, due) in due {
             let concerned = self.bundle(&digest).into_iter().flat_map(|bundle| self.concerned(bundle));
-            let pids: Vec<i32> = concerned.map(|known| known.process.pid).collect();
+            // A user must not fail a check on memory or CPU time for the others.
+            let measured = concerned.filter(|known| self.counts_for_all(known.account(), &digest));
+            let pids: Vec<i32> = measured.map(|known| known.process.pid).collect();
             effects.extend(due.into_iter().map(|(check, question)| Effect::Check {
                 bundle: digest.clone(),
                 check,

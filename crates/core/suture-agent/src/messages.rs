@@ -81,6 +81,8 @@ pub struct Child {
     pub parent: i32,
     /// The path of their program.
     pub program: String,
+    /// The user of that process.
+    pub user: u32,
     /// How long ago it was forked.
     pub age: Duration,
     /// How it has ended.

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::account::Account;
+
 /// The only version of the format.
 const SCHEMA: u32 = 1;
 /// After this many consecutive crashes soon after patching, a program no longer gets the bundle.
@@ -17,6 +19,8 @@ pub struct Memory {
     passed: BTreeSet<String>,
     /// Bundles that have failed their probation, with the reason.
     failed: BTreeMap<String, String>,
+    /// Bundles that have failed their probation only in the processes of one user, with the reason.
+    failed_for_users: BTreeMap<String, BTreeMap<u32, String>>,
     /// How often each program has crashed soon after it was patched, in a row, by bundle.
     crashes: BTreeMap<(String, String), u32>,
     /// How often each program lost children before it got a bundle.
@@ -48,6 +52,8 @@ struct Document {
     schema: u32,
     passed: BTreeSet<String>,
     failed: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    failed_for_users: BTreeMap<String, BTreeMap<u32, String>>,
     crashes: Vec<Crashes>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     children: Vec<Children>,
@@ -86,6 +92,7 @@ impl Memory {
         Ok(Self {
             passed: document.passed,
             failed: document.failed,
+            failed_for_users: document.failed_for_users,
             crashes: crashes.collect(),
             usual: usual.collect(),
         })
@@ -105,6 +112,7 @@ impl Memory {
             schema: SCHEMA,
             passed: self.passed.clone(),
             failed: self.failed.clone(),
+            failed_for_users: self.failed_for_users.clone(),
             crashes: self.crashes.iter().map(row).collect(),
             children: children.collect(),
         };
@@ -119,6 +127,17 @@ impl Memory {
     /// Why a bundle was rolled back on this machine.
     pub(crate) fn failure(&self, bundle: &str) -> Option<&str> {
         self.failed.get(bundle).map(String::as_str)
+    }
+
+    /// Why a bundle was reverted in the processes of one account, and not in the others.
+    pub(crate) fn failure_for(&self, bundle: &str, account: Account) -> Option<&str> {
+        let Account::User(user) = account else { return None };
+        self.failed_for_users.get(bundle)?.get(&user).map(String::as_str)
+    }
+
+    /// Returns whether that is new.
+    pub(crate) fn fail_for(&mut self, bundle: &str, user: u32, why: &str) -> bool {
+        self.failed_for_users.entry(bundle.to_owned()).or_default().insert(user, why.to_owned()).is_none()
     }
 
     /// Whether a program crashes again and again with this bundle.
@@ -185,7 +204,8 @@ impl Memory {
     pub(crate) fn clear_failures(&mut self, bundle: &str) -> bool {
         let crashes = self.crashes.len();
         self.crashes.retain(|(_, of), _| of != bundle);
-        self.failed.remove(bundle).is_some() || self.crashes.len() < crashes
+        self.failed.remove(bundle).is_some() | self.failed_for_users.remove(bundle).is_some()
+            || self.crashes.len() < crashes
     }
 }
 
@@ -198,6 +218,7 @@ mod tests {
         let mut memory = Memory::default();
         memory.pass("a");
         memory.fail("b", "it \"crashed\"\n");
+        memory.fail_for("a", 1500, "it crashed");
         memory.crash("/usr/bin/x", "a");
         memory.set_usual("/usr/bin/x", "a", Loss::Kill, Usual { count: 2, within_ms: 30 });
         assert_eq!(Memory::parse(&memory.to_json()), Ok(memory));

@@ -147,12 +147,16 @@ impl Agent {
     fn process_status(&self, bundle: &Bundle, known: &TrackedProcess) -> ProcessStatus {
         let process = &known.process;
         let refused = known.refusals.get(&bundle.digest).map(|refused| &refused.refusal);
-        let is_crash_looping = self.memory.is_crash_looping(&process.program, &bundle.digest);
+        let failure = if self.is_crash_looping(known, &bundle.digest) {
+            Some(format!("it has failed {CRASHES_MAX} times in a row soon after it was patched"))
+        } else {
+            let why = self.memory.failure_for(&bundle.digest, known.account());
+            why.map(|why| format!("the patch was reverted for its user: {why}"))
+        };
         let (why, help) = match refused {
-            _ if is_crash_looping => (
-                Some(format!("it has failed {CRASHES_MAX} times in a row soon after it was patched")),
-                Some(format!("`suture agent retry {}` tries it again", bundle.file)),
-            ),
+            _ if failure.is_some() => {
+                (failure, Some(format!("`suture agent retry {}` tries it again", bundle.file)))
+            }
             Some(refusal) => (Some(refusal.why.clone()), refusal.help.clone()),
             None if self.protects(bundle, process) => process
                 .why_exposed(bundle)

@@ -97,6 +97,13 @@ pub fn effective_uid() -> u32 {
     nix::unistd::geteuid().as_raw()
 }
 
+/// The real user id of a process. That user can send it signals.
+pub fn user(pid: i32) -> Option<u32> {
+    let status = read_record(&format!("/proc/{pid}/status")).ok()?;
+    let status = String::from_utf8_lossy(&status);
+    status.lines().find_map(|line| line.strip_prefix("Uid:"))?.split_whitespace().next()?.parse().ok()
+}
+
 /// All processes, ascending.
 pub fn all() -> io::Result<Vec<i32>> {
     let entries = fs::read_dir("/proc")?;

@@ -33,7 +33,8 @@ impl Keeper {
             let known = ancestors().filter(|ancestor| self.knows(*ancestor));
             let alive = known.chain(ancestors()).find_map(|pid| Some((pid, observe::program(pid)?)));
             if let Some((parent, program)) = alive {
-                self.step(Input::ChildEnded(Child { parent, program, age: fork.at.elapsed(), end }));
+                let (user, age) = (observe::user(parent), fork.at.elapsed());
+                self.step(Input::ChildEnded(Child { parent, program, user, age, end }));
             }
         }
     }

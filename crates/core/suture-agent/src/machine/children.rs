@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::ends::{Harm, IN_TIME};
 use super::{Agent, TrackedProcess, report};
+use crate::account::Account;
 use crate::messages::{Child, Effect, End};
 use crate::saved_state::{CRASHES_MAX, Loss, Usual};
 
@@ -39,6 +40,7 @@ struct Ends {
 /// A child that has ended, and the bundles that ran in it.
 struct Lost<'a> {
     program: &'a str,
+    account: Account,
     name: String,
     born: Duration,
     suspects: Vec<(String, Duration)>,
@@ -83,7 +85,8 @@ impl Agent {
         let mut suspects = parent.map(|parent| self.suspects(parent)).unwrap_or_default();
         suspects.retain(|(_, since)| *since <= born);
         let name = parent.map(|parent| format!("a child of {} ({})", parent.process.name, child.parent));
-        let lost = Lost { program: &child.program, name: name.unwrap_or_default(), born, suspects };
+        let account = parent.map_or(Account::of(child.user), TrackedProcess::account);
+        let lost = Lost { program: &child.program, account, name: name.unwrap_or_default(), born, suspects };
         self.lose_child(&lost, &child.end, now, effects);
     }
 
@@ -101,7 +104,9 @@ impl Agent {
             *since = *inherited.unwrap_or(since);
         }
         let name = format!("{} ({}), a child of {parent},", child.process.name, child.process.pid);
-        let lost = Lost { program: &child.process.program, name, born: child.life.first_seen, suspects };
+        let account = self.processes.get(&parent).unwrap_or(child).account();
+        let lost =
+            Lost { program: &child.process.program, account, name, born: child.life.first_seen, suspects };
         self.lose_child(&lost, end, now, effects);
     }
 
@@ -111,7 +116,8 @@ impl Agent {
             End::Killed => (Loss::Kill, CRASHES_MAX as usize - 1),
             End::Well | End::Failed { .. } | End::Unknown => return,
         };
-        let ends = self.children.of(lost.program, kind);
+        let program = lost.account.counted_as(lost.program);
+        let ends = self.children.of(&program, kind);
         // Children that are killed together count once.
         if kind == Loss::Kill && ends.times.back().is_some_and(|last| *last > lost.born) {
             return;
@@ -123,9 +129,9 @@ impl Agent {
         let is_new = ends.harm.is_none_or(|last| last + SAME_INCIDENT < now);
         let mut harms = Vec::new();
         for (digest, since) in &lost.suspects {
-            let usual = self.memory.usual(lost.program, digest, kind).unwrap_or_else(|| {
+            let usual = self.memory.usual(&program, digest, kind).unwrap_or_else(|| {
                 let usual = ends.usual(*since);
-                self.memory.set_usual(lost.program, digest, kind, usual);
+                self.memory.set_usual(&program, digest, kind, usual);
                 effects.push(Effect::Remember);
                 usual
             });
@@ -150,7 +156,7 @@ impl Agent {
         }
         for harm in harms {
             if self.is_watching(&harm.digest) {
-                self.take_harm(harm, effects);
+                self.harm_in(lost.account, harm, effects);
             } else if is_new {
                 report(effects, true, format!("`{}` may do harm: {}", self.file(&harm.digest), harm.why));
             }

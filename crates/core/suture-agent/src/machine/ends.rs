@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::roles::Role;
 use super::{Agent, TrackedProcess, report};
+use crate::account::Account;
 use crate::messages::{Effect, End, Goal, Order};
 use crate::probation::Trial;
 use crate::saved_state::CRASHES_MAX;
@@ -28,6 +29,12 @@ pub(crate) struct Harm {
     pub(crate) why: String,
     /// Whether this is a new incident, and not the last one going on.
     pub(crate) is_new: bool,
+}
+
+impl Harm {
+    fn new(digest: &str, why: &str) -> Self {
+        Self { digest: digest.to_owned(), why: why.to_owned(), is_new: true }
+    }
 }
 
 impl End {
@@ -70,24 +77,29 @@ impl Agent {
         let how = format!("{} ({pid}) {}", known.process.name, end.words());
         for (digest, since) in self.suspects(&known) {
             if is_crash && self.is_watching(&digest) {
-                self.harm(&digest, &how, effects);
+                self.harm_in(known.account(), Harm::new(&digest, &how), effects);
             }
-            let key = (known.process.program.clone(), digest);
+            let key = (known.counted_as(), digest);
             // Processes that ran side by side, and are stopped together, make no row.
             let follows = self.last_ends.get(&key).is_none_or(|last| last.at <= known.life.first_seen);
             if (is_crash || follows) && self.memory.failure(&key.1).is_none() && since + end.window() > now {
-                self.count_end(&key.0, &key.1, &how, effects);
+                self.count_end(&known, &key.1, &how, effects);
                 self.last_ends.insert(key, Counted { at: now, window: end.window() });
             }
         }
     }
 
-    fn count_end(&mut self, program: &str, digest: &str, how: &str, effects: &mut Vec<Effect>) {
-        let count = self.memory.crash(program, digest);
+    fn count_end(&mut self, known: &TrackedProcess, digest: &str, how: &str, effects: &mut Vec<Effect>) {
+        let program = known.counted_as();
+        let count = self.memory.crash(&program, digest);
         effects.push(Effect::Remember);
         if count == CRASHES_MAX {
             if self.is_watching(digest) {
-                self.harm(digest, &format!("{how}, {count} times in a row"), effects);
+                self.harm_in(
+                    known.account(),
+                    Harm::new(digest, &format!("{how}, {count} times in a row")),
+                    effects,
+                );
             }
             let file = self.file(digest);
             let text = format!(
@@ -112,7 +124,43 @@ impl Agent {
 
     /// Takes a bundle back if it is on probation. After that, the server decides.
     pub(crate) fn harm(&mut self, digest: &str, why: &str, effects: &mut Vec<Effect>) {
-        self.take_harm(Harm { digest: digest.to_owned(), why: why.to_owned(), is_new: true }, effects);
+        self.take_harm(Harm::new(digest, why), effects);
+    }
+
+    /// Whether harm in the processes of an account counts against a bundle everywhere. That of an ordinary user
+    /// does only if no other account has a process for the bundle, or a service that may come back.
+    pub(super) fn counts_for_all(&self, account: Account, digest: &str) -> bool {
+        let is_needed_by = |known: &TrackedProcess| {
+            let bundle = self.bundle(digest).filter(|bundle| bundle.concerns(&known.process));
+            bundle.is_some_and(|bundle| self.rule(bundle, known).is_some())
+        };
+        let running =
+            self.processes.values().filter(|known| is_needed_by(known)).map(TrackedProcess::account);
+        let away = self.places.iter().filter(|place| place.bundles.iter().any(|own| own == digest));
+        account == Account::System || running.chain(away.map(|place| place.account)).all(|own| own == account)
+    }
+
+    /// Handles harm in a process of this account.
+    pub(super) fn harm_in(&mut self, account: Account, harm: Harm, effects: &mut Vec<Effect>) {
+        let Harm { digest, why, is_new } = &harm;
+        let user = match account {
+            Account::User(user) if !self.counts_for_all(account, digest) => user,
+            _ => return self.take_harm(harm, effects),
+        };
+        let (file, is_live) = (self.file(digest), self.bundle(digest).is_none_or(|own| own.method.is_live()));
+        if is_live && !self.memory.has_passed(digest) && self.memory.fail_for(digest, user, why) {
+            effects.push(Effect::Remember);
+            report(effects, true, format!("`{file}` is reverted for the user {user}: {why}"));
+        } else if *is_new {
+            report(effects, true, format!("`{file}` may do harm for the user {user}: {why}"));
+        }
+    }
+
+    /// Whether the program of a process fails again and again with a bundle, for its user or for the system.
+    pub(crate) fn is_crash_looping(&self, known: &TrackedProcess, digest: &str) -> bool {
+        [&known.process.program, &known.counted_as()]
+            .iter()
+            .any(|name| self.memory.is_crash_looping(name, digest))
     }
 
     pub(super) fn take_harm(&mut self, harm: Harm, effects: &mut Vec<Effect>) {
@@ -127,11 +175,11 @@ impl Agent {
     }
 
     /// When each running patch has lived long enough to end a row of failures.
-    pub(super) fn survivals(&self) -> impl Iterator<Item = (&String, &String, Duration)> {
+    pub(super) fn survivals(&self) -> impl Iterator<Item = (String, &String, Duration)> {
         let counted = self.processes.values().filter(|_| self.memory.counts_crashes());
         counted.flat_map(move |known| {
-            let program = &known.process.program;
             known.on_since.iter().filter_map(move |(digest, since)| {
+                let program = known.counted_as();
                 match self.last_ends.get(&(program.clone(), digest.clone())) {
                     Some(last) => (last.at < *since).then_some((program, digest, *since + last.window)),
                     None => Some((program, digest, *since + SOON)),
@@ -144,8 +192,7 @@ impl Agent {
     /// the patch.
     pub(super) fn forget_crashes(&mut self, now: Duration, effects: &mut Vec<Effect>) {
         let survived = self.survivals().filter(|(.., at)| *at <= now);
-        let survived: Vec<_> =
-            survived.map(|(program, digest, _)| (program.clone(), digest.clone())).collect();
+        let survived: Vec<_> = survived.map(|(program, digest, _)| (program, digest.clone())).collect();
         for (program, digest) in survived {
             if self.memory.survive(&program, &digest) {
                 effects.push(Effect::Remember);

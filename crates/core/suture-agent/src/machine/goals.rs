@@ -59,11 +59,12 @@ impl Agent {
             return None;
         }
         let rule = self.settings.as_ref()?.rule(bundle, &known.process)?;
-        let is_failed = self.memory.failure(&bundle.digest).is_some();
+        let is_failed_for_user = self.memory.failure_for(&bundle.digest, known.account()).is_some();
+        let is_failed = is_failed_for_user || self.memory.failure(&bundle.digest).is_some();
         let (state, runs) = (bundle.state_in(&known.process), bundle.runs_in(&known.process));
         let in_fleet = self.in_fleet();
         let is_held = self.direction(bundle).is_some_and(|direction| direction.is_held);
-        match self.wanted(bundle, rule)? {
+        match if is_failed_for_user { Wanted::Removed } else { self.wanted(bundle, rule)? } {
             Wanted::Off | Wanted::Removed if self.waits_for_dependent(bundle, known) => None,
             Wanted::Off | Wanted::Removed if runs && is_held => None,
             Wanted::Removed if state == PatchState::Absent => None,
@@ -110,7 +111,8 @@ impl Agent {
         bundle.verdict == Verdict::Allowed
             && self.direction(bundle).is_none_or(|direction| direction.may_apply)
             && self.memory.failure(&bundle.digest).is_none()
-            && !self.memory.is_crash_looping(&known.process.program, &bundle.digest)
+            && self.memory.failure_for(&bundle.digest, known.account()).is_none()
+            && !self.is_crash_looping(known, &bundle.digest)
     }
 
     /// Whether another bundle has taken the place of this one, or is about to. It does not count

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use super::{Agent, TrackedProcess};
+use crate::account::Account;
 use crate::catalog::Process;
 use crate::messages::End;
 
@@ -32,6 +33,8 @@ pub(super) enum Role {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Life {
     pub(super) role: Role,
+    /// It stays the same when a daemon drops its privileges.
+    pub(super) account: Account,
     pub(super) first_seen: Duration,
     /// From when on it is no short run.
     settles: Duration,
@@ -43,6 +46,9 @@ pub(super) struct Life {
 pub(super) struct Place {
     program: String,
     arguments: Option<u64>,
+    pub(super) account: Account,
+    /// The bundles that ran in it.
+    pub(super) bundles: Vec<String>,
 }
 
 impl Life {
@@ -66,14 +72,15 @@ impl Agent {
 
     /// Finds the role of a process that is new to the agent.
     pub(super) fn arrive(&mut self, process: &Process, now: Duration) -> Life {
-        let origin = process.origin;
-        let is_first = self.processes.values().all(|known| known.process.program != process.program);
+        let (origin, account) = (process.origin, Account::of(process.user));
+        let program = account.counted_as(&process.program);
+        let is_first = self.processes.values().all(|known| known.counted_as() != program);
         if is_first && self.catalog.iter().any(|bundle| bundle.runs_in(process)) {
-            self.children.forget(&process.program);
+            self.children.forget(&program);
         }
         let role = origin.parent.map_or_else(|| self.take_place(process, now), Role::Child);
         let settles = now + SHORT_RUN_MAX.saturating_sub(origin.age);
-        let life = Life { role, first_seen: now, settles, arguments: origin.arguments };
+        let life = Life { role, account, first_seen: now, settles, arguments: origin.arguments };
         if life.is_service(now) {
             self.give_time(process, now, Duration::ZERO);
         }
@@ -86,7 +93,8 @@ impl Agent {
         }
         let fits = |place: &Place| {
             let differ = place.arguments.zip(process.origin.arguments).is_some_and(|(old, new)| old != new);
-            place.program == process.program && !differ
+            let may_take = [Account::System, place.account].contains(&Account::of(process.user));
+            place.program == process.program && may_take && !differ
         };
         if let Some(at) = self.places.iter().rposition(fits) {
             return Role::Holder(self.places.remove(at).arguments);
@@ -115,7 +123,13 @@ impl Agent {
         if self.places.len() >= PLACES_MAX {
             self.places.remove(0);
         }
-        self.places.push(Place { program: process.program.clone(), arguments });
+        let bundles = known.on_since.keys().cloned().collect();
+        self.places.push(Place {
+            program: process.program.clone(),
+            arguments,
+            account: life.account,
+            bundles,
+        });
         // A daemon forks, and goes on in the child.
         let heir = self.processes.values().find(|other| other.life.role == Role::Child(process.pid));
         if let Some(heir) = heir.filter(|_| is_short && *end == End::Well).map(|heir| heir.process.clone()) {

@@ -264,9 +264,10 @@ impl<'a> View<'a> {
     /// Why the work on the order has failed so far.
     pub(super) fn failure(self) -> Option<String> {
         let digest = &self.assigned.files.bundle;
-        let refusal = self.concerned().find_map(|(_, TrackedProcess { process, refusals, .. })| {
-            let is_looping = self.agent.memory.is_crash_looping(&process.program, digest);
+        let refusal = self.concerned().find_map(|(_, known @ TrackedProcess { process, refusals, .. })| {
+            let is_looping = self.agent.is_crash_looping(known, digest);
             let why = refusals.get(digest).map(|refused| refused.refusal.why.as_str());
+            let why = why.or(self.agent.memory.failure_for(digest, known.account()));
             let why = why.or(is_looping.then_some("it crashes again and again with the patch"))?;
             Some(format!("{} ({}): {why}", process.name, process.pid))
         });

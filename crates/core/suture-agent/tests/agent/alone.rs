@@ -75,6 +75,7 @@ impl Simulation {
             builds: vec![OLD.to_owned()],
             patches: Vec::new(),
             old_code: Vec::new(),
+            user: 0,
             origin: suture_agent::Origin::default(),
         };
         self.processes.insert(pid, process.clone());
@@ -419,6 +420,7 @@ fn patches_applied_by_others_are_kept() {
         builds: vec![OLD.to_owned()],
         patches: vec![("by-hand".to_owned(), PatchState::On)],
         old_code: Vec::new(),
+        user: 0,
         origin: suture_agent::Origin::default(),
     };
     sim.processes.insert(1, process.clone());

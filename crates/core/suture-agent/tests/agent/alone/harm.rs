@@ -30,6 +30,10 @@ impl Simulation {
     }
 
     fn begin(&mut self, pid: i32, origin: Origin) {
+        self.begin_as(0, pid, origin);
+    }
+
+    fn begin_as(&mut self, user: u32, pid: i32, origin: Origin) {
         let (name, program) = ("server".to_owned(), "/usr/bin/server".to_owned());
         let builds = vec![OLD.to_owned()];
         let process = Process {
@@ -40,6 +44,7 @@ impl Simulation {
             builds,
             patches: Vec::new(),
             old_code: Vec::new(),
+            user,
             origin,
         };
         self.processes.insert(pid, process.clone());
@@ -64,7 +69,7 @@ impl Simulation {
         for _ in 0..count {
             self.wait(seconds);
             let (program, end) = ("/usr/bin/server".to_owned(), end.clone());
-            self.give(Input::ChildEnded(Child { parent: 1, program, age: Duration::ZERO, end }));
+            self.give(Input::ChildEnded(Child { parent: 1, program, user: 0, age: Duration::ZERO, end }));
         }
     }
 
@@ -245,7 +250,7 @@ fn a_child_from_before_the_patch_is_not_its_fault() {
     sim.begin(1, SERVE);
     sim.wait(1);
     let (program, age) = ("/usr/bin/server".to_owned(), Duration::from_secs(2));
-    sim.give(Input::ChildEnded(Child { parent: 1, program, age, end: crashed() }));
+    sim.give(Input::ChildEnded(Child { parent: 1, program, user: 0, age, end: crashed() }));
     assert!(!sim.is_taken_back());
 }
 
@@ -303,4 +308,64 @@ fn a_rescue_forgives_a_check_until_it_has_passed() {
     sim.health = (false, false);
     sim.wait(3);
     assert!(sim.is_taken_back());
+}
+
+#[test]
+fn an_ordinary_users_copy_loses_the_patch_only_for_that_user() {
+    for (patch, owner, is_away) in
+        [(LONG, 0, false), (LONG, 0, true), (LONG, 1001, false), ("probation = '1s'", 0, false)]
+    {
+        for end in [crashed(), End::Killed, failed(false)] {
+            let mut sim = Simulation::new(patch);
+            sim.begin_as(owner, 1, SERVE);
+            sim.wait(60);
+            if is_away {
+                sim.end(1, End::Well);
+            }
+            for _ in 0..3 {
+                sim.begin_as(1500, 2, SERVE);
+                sim.wait(11);
+                sim.end(2, end.clone());
+            }
+            sim.agent = Agent::new(sim.written.clone());
+            sim.give(Input::Settings(settings(patch)));
+            sim.give(Input::Catalog(vec![bundle()]));
+            sim.begin_as(owner, 3, SERVE);
+            sim.begin_as(1500, 2, SERVE);
+            assert_eq!(
+                [3, 2].map(|pid| sim.state(pid)),
+                [PatchState::On, PatchState::Absent],
+                "{patch} {end:?}"
+            );
+            assert!(sim.agent.status().bundles[0].processes[0].why.is_some());
+            sim.give(Input::Retry("fix.bundle".to_owned()));
+            assert_eq!(sim.state(2), PatchState::On);
+        }
+    }
+}
+
+#[test]
+fn the_children_of_an_ordinary_users_copy_count_only_for_that_user() {
+    let mut sim = Simulation::serving(LONG);
+    sim.begin_as(1500, 2, SERVE);
+    let program = "/usr/bin/server".to_owned();
+    sim.give(Input::ChildEnded(Child {
+        parent: 2,
+        program,
+        user: 1500,
+        age: Duration::ZERO,
+        end: crashed(),
+    }));
+    assert_eq!([1, 2].map(|pid| sim.state(pid)), [PatchState::On, PatchState::Absent]);
+}
+
+#[test]
+fn a_crash_counts_everywhere_for_a_system_account_and_for_the_only_user() {
+    for (user, other) in [(110, 0), (0, 1500), (1500, 1500)] {
+        let mut sim = Simulation::new(LONG);
+        sim.begin_as(other, 1, SERVE);
+        sim.begin_as(user, 2, SERVE);
+        sim.end(2, crashed());
+        assert!(sim.is_taken_back(), "{user}");
+    }
 }
