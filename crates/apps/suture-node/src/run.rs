@@ -44,8 +44,7 @@ pub fn run(settings_file: SettingsFile, state: &StateDirectory) -> Result<(), Fa
 /// Locks the state directory against a second agent.
 fn lock(state: &StateDirectory) -> Result<File, Failure> {
     let path = state.lock();
-    let file = File::options().create(true).truncate(false).write(true).open(&path);
-    let file = file.map_err(|error| files::unwritable(&path, &error))?;
+    let file = suture_os::lock::open(&path).map_err(|error| files::unwritable(&path, &error))?;
     // A child that a killed agent was starting shares the lock until it calls `exec`.
     let deadline = Instant::now() + Duration::from_secs(2);
     while file.try_lock().is_err() && Instant::now() < deadline {
@@ -55,7 +54,7 @@ fn lock(state: &StateDirectory) -> Result<File, Failure> {
         Ok(()) => Ok(file),
         Err(std::fs::TryLockError::WouldBlock) => Err(Failure::usage("another agent is running")
             .with_code("running")
-            .why(&format!("it holds `{}`", path.display()))
+            .why(&format!("{} holds `{}`", suture_os::lock::holder(&path), path.display()))
             .help("`suture agent status` shows what it does; a second one needs another --state")),
         Err(std::fs::TryLockError::Error(error)) => Err(files::unwritable(&path, &error)),
     }

@@ -377,7 +377,7 @@ impl Request<'_> {
 
     /// Builds and applies each update that is due, and waits for the end of its probation.
     pub fn carry_out(&self, survey: &mut Survey, voice: &dyn Voice) -> Result<(), Failure> {
-        let _lock = footprint::lock_to_install()?;
+        let _lock = footprint::lock_to_install(voice)?;
         'updates: for finding in survey.updates.iter_mut().filter(|own| own.is_due()) {
             finding.refused_before.clear();
             let update = &finding.update;
@@ -448,7 +448,7 @@ impl Request<'_> {
                 .processes
                 .iter()
                 .map(|(name, pids)| daemons::describe(name, &daemons::to_check(pids)));
-            let refusal = Keeper::locked()?.keep(
+            let refusal = Keeper::locked(voice)?.keep(
                 &update.name(),
                 (&bundle, &probed),
                 &checked.collect::<Vec<_>>(),
@@ -478,5 +478,5 @@ pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec
             update.is_called(word) || own.iter().any(|name| name == word || names.contains(name))
         })
     };
-    if is_dry { Keeper::read() } else { Keeper::locked() }?.remove(&is_meant, is_dry, voice)
+    if is_dry { Keeper::read() } else { Keeper::locked(voice) }?.remove(&is_meant, is_dry, voice)
 }

@@ -1,6 +1,7 @@
 //! This machine: its daemons, its units, and the commands of the long way.
 
 pub mod footprint;
+pub(crate) mod locks;
 pub(crate) mod long_way;
 pub(crate) mod scripts;
 pub(crate) mod units;

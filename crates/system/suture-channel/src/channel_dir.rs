@@ -119,8 +119,7 @@ impl ChannelDir {
 
     pub(crate) fn lock_file(&self) -> Result<Lock, ChannelError> {
         let path = self.directory.join(".lock");
-        let file = File::options().create(true).truncate(false).write(true).open(&path);
-        let file = file.map_err(ChannelError::at(&path))?;
+        let file = suture_os::lock::open(&path).map_err(ChannelError::at(&path))?;
         file.lock().map_err(ChannelError::at(&path))?;
         Ok(Lock(file))
     }

@@ -3,5 +3,6 @@
 
 pub mod command;
 pub mod files;
+pub mod lock;
 pub mod process;
 pub mod sockets;

@@ -51,7 +51,7 @@ pub(super) fn install(name: &str, rule: Table, bundle: &[u8]) -> Result<(), Stri
 /// Returns what was done.
 pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec<String>, Failure> {
     require_root("fix")?;
-    let _lock = footprint::lock_to_install()?;
+    let _lock = footprint::lock_to_install(voice)?;
     let mut all: Vec<_> = fs::read_dir(DIRECTORY)
         .into_iter()
         .flatten()

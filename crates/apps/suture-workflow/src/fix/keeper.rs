@@ -18,7 +18,7 @@ use toml::{Table, Value};
 use crate::Voice;
 use crate::machine::footprint::FIX_STATE;
 use crate::machine::units::FIX;
-use crate::machine::{wait, write};
+use crate::machine::{locks, wait, write};
 
 /// How long the agent may try a busy process.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -147,9 +147,8 @@ impl Keeper {
     }
 
     /// The same, for a change. A second `suture fix` waits.
-    pub(super) fn locked() -> Result<Self, Failure> {
-        let lock = File::create("/run/suture-fix.lock").and_then(|file| file.lock().map(|()| file));
-        let lock = lock.map_err(|error| Failure::unexpected("no lock can be taken").why(&error))?;
+    pub(super) fn locked(voice: &dyn Voice) -> Result<Self, Failure> {
+        let lock = locks::exclusive(Path::new("/run/suture-fix.lock"), voice)?;
         Ok(Self { lock: Some(lock), ..Self::read()? })
     }
 

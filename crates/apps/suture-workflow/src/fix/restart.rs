@@ -125,7 +125,7 @@ impl Request<'_> {
         command: Option<&str>,
         voice: &dyn Voice,
     ) -> Result<(), Failure> {
-        let _lock = footprint::lock_to_install()?;
+        let _lock = footprint::lock_to_install(voice)?;
         let (mut planned, mut ready) = (self.planned(survey), Vec::new());
         let offered = planned
             .iter_mut()

@@ -7,7 +7,9 @@ use serde::Serialize;
 use suture_host::Failure;
 use suture_node::{DEFAULT_SETTINGS, DEFAULT_STATE, STATE_ENTRIES};
 
+use super::locks;
 use super::units::{self, Unit};
+use crate::Voice;
 use crate::supply::Supply;
 
 /// The agent's unit can't write to `/etc`, so the trust directory lies with its state.
@@ -115,23 +117,18 @@ fn list(parts: &[Parts], cache: &Path) -> Vec<Installed> {
     parts.concat().into_iter().filter_map(installed).collect()
 }
 
-fn lock_file() -> Result<File, Failure> {
-    File::create(LOCK).map_err(|error| suture_host::files::unwritable(Path::new(LOCK), &error))
-}
-
 /// Keeps `suture leave` from removing what a command is installing. It waits for a removal that has begun.
-pub(crate) fn lock_to_install() -> Result<File, Failure> {
-    let lock = lock_file()?;
-    lock.lock_shared().map_err(|error| Failure::unexpected("no lock can be taken").why(&error))?;
-    Ok(lock)
+pub(crate) fn lock_to_install(voice: &dyn Voice) -> Result<File, Failure> {
+    locks::shared(Path::new(LOCK), voice)
 }
 
 /// The counterpart, which doesn't wait for a long build.
 pub(crate) fn lock_to_remove() -> Result<File, Failure> {
-    let lock = lock_file()?;
+    let lock = locks::open(Path::new(LOCK))?;
     lock.try_lock().map_err(|_| {
         Failure::by_target("another `suture fix`, `join` or `leave` is running, so nothing was changed")
             .with_code("busy")
+            .why(&format!("{} holds `{LOCK}`", suture_os::lock::holder(Path::new(LOCK))))
             .help("run this again when it has finished")
     })?;
     Ok(lock)

@@ -127,7 +127,7 @@ pub fn as_node(
         announce(&installs);
         return Ok(Joined { node: None, daemons, settings, installs });
     }
-    let _lock = footprint::lock_to_install()?;
+    let _lock = footprint::lock_to_install(voice)?;
     require_unedited()?;
     for directory in [TRUST_LINK, TRUST] {
         login::require_same_trust(

@@ -33,6 +33,7 @@ macro_rules! scenarios {
 // One line for each script, in alphabetical order.
 scenarios! {
     agent_config_map
+    fix_beside_a_user
     fix_debian_package
     fix_go_dependency
     fix_go_module

@@ -63,8 +63,7 @@ impl Trusted {
         })?;
         fs::create_dir_all(directory).map_err(ChannelError::at(directory))?;
         let lock = directory.join(".lock");
-        let lock_file = File::options().create(true).truncate(false).write(true).open(&lock);
-        let lock_file = lock_file.map_err(ChannelError::at(&lock))?;
+        let lock_file = suture_os::lock::open(&lock).map_err(ChannelError::at(&lock))?;
         lock_file.lock().map_err(ChannelError::at(&lock))?;
         let state = read(directory)?;
         if let Some(seen) = state.seen_at

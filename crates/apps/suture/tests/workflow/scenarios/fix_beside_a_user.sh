@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# An ordinary user of the machine can neither hold up root's `fix`, nor change or read what it builds.
+. "$(dirname "$0")/../machine.sh"
+
+as_user() { setpriv --reuid 1500 --regid 1500 --clear-groups "$@"; }
+
+go_library v1.0.0 vulnerable
+go_daemon -trimpath
+go_library v1.0.1 fixed
+advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
+start goserver
+
+# Earlier releases left this lock readable.
+install -m 644 /dev/null /run/suture-setup.lock
+exits '[01]' suture fix goserver --yes --probation 1s --json
+states patched
+answers fixed
+for lock in /run/suture-{fix,setup}.lock /var/lib/suture/fix/state/lock; do
+  exits 66 as_user flock --nonblock "$lock" true
+done
+
+# A command that has to wait says for whom.
+exec {held}> /run/suture-fix.lock
+flock "$held"
+suture fix --undo 2> waiting {held}>&- &
+eventually grep -q 'waiting for bash (1) of the user 0' waiting
+exec {held}>&-
+wait $!
+answers vulnerable
