@@ -7,7 +7,7 @@ pub(crate) mod scripts;
 pub(crate) mod units;
 
 use std::fs::{DirBuilder, Permissions};
-use std::io::Write as _;
+use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -41,10 +41,18 @@ pub(crate) fn write(path: &Path, mode: u32, content: impl AsRef<[u8]>) -> Result
         .map_err(|error| files::unwritable(path, &error))
 }
 
+/// Closes a directory to other users, if it exists. Earlier releases left some open.
+pub(crate) fn close(directory: &Path) -> Result<(), Failure> {
+    match std::fs::set_permissions(directory, Permissions::from_mode(0o700)) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(files::unwritable(directory, &error)),
+        _ => Ok(()),
+    }
+}
+
 /// A directory that only this user and root can enter.
 pub(crate) fn scratch() -> Result<TempDir, Failure> {
-    let made = tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir();
-    made.map_err(|error| Failure::unexpected("no temporary directory can be made").why(&error))
+    suture_os::files::private_directory()
+        .map_err(|error| Failure::unexpected("no temporary directory can be made").why(&error))
 }
 
 /// Repeats `look` until it succeeds. After the `limit`, its last error is the result.

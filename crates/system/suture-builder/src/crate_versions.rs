@@ -117,7 +117,7 @@ fn source_change(
     change: impl FnOnce(&Path) -> Result<(), BuildError>,
 ) -> Result<Vec<u8>, BuildError> {
     let failed = || BuildError::doing("comparing the sources of the crates");
-    let scratch = tempfile::tempdir().map_err(failed())?;
+    let scratch = suture_os::files::private_directory().map_err(failed())?;
     let [copy, sides @ ..] = ["tree", "old", "new"].map(|name| scratch.path().join(name));
     fs::create_dir(&copy).and_then(|()| tree::copy(watch, source, &copy)).map_err(failed())?;
     let before = crates(watch, source, &copy)?;

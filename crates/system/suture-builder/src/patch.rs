@@ -102,7 +102,8 @@ pub(crate) fn hunks(sides: [&[u8]; 2]) -> Result<Vec<[Range<usize>; 2]>, BuildEr
 /// The output of a program of diffutils for these texts, and whether it has exited with 1.
 fn compare(program: &str, options: &[&str], sides: &[&[u8]]) -> Result<(Vec<u8>, bool), BuildError> {
     let unwritable = || BuildError::doing("writing a temporary file");
-    let (directory, mut command) = (tempfile::tempdir().map_err(unwritable())?, Command::new(program));
+    let (directory, mut command) =
+        (suture_os::files::private_directory().map_err(unwritable())?, Command::new(program));
     command.current_dir(&directory).arg("--text").args(options);
     for (at, text) in sides.iter().enumerate() {
         std::fs::write(directory.path().join(at.to_string()), text).map_err(unwritable())?;

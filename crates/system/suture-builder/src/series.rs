@@ -155,7 +155,8 @@ impl Series {
 
     /// The commits of a range, for a work tree of git that doesn't have them.
     pub fn of_commits(tree: &Path, range: &str) -> Result<Self, BuildError> {
-        let directory = tempfile::tempdir().map_err(BuildError::doing("reading the commits"))?;
+        let directory =
+            suture_os::files::private_directory().map_err(BuildError::doing("reading the commits"))?;
         let mut git = Command::new("git");
         git.current_dir(tree).args([
             "format-patch",
@@ -178,7 +179,8 @@ impl Series {
                 said: format!("the series has more than {PATCHES_MAX} patches"),
             });
         }
-        let base = tempfile::tempdir().map_err(BuildError::doing("copying the files of the patches"))?;
+        let base = suture_os::files::private_directory()
+            .map_err(BuildError::doing("copying the files of the patches"))?;
         for patch in &mut patches {
             patch.find_files(tree);
             copy(&patch.files, tree, base.path())?;
@@ -255,7 +257,8 @@ impl Series {
 
     fn apply(&self, part: &Part, files: &BTreeSet<String>) -> Result<TempDir, BuildError> {
         let watch = Watch::begin().map_err(BuildError::doing("watching for signals"))?;
-        let tree = tempfile::tempdir().map_err(BuildError::doing("copying the files of the patches"))?;
+        let tree = suture_os::files::private_directory()
+            .map_err(BuildError::doing("copying the files of the patches"))?;
         copy(files, self.base.path(), tree.path())?;
         for Patch { name, text, .. } in part.iter().map(|at| &self.patches[*at]) {
             let applied = patch::apply(&watch, tree.path(), &std::env::temp_dir(), text);

@@ -39,6 +39,11 @@ pub fn replace<E: From<io::Error>>(
     }
 }
 
+/// A temporary directory that only this user and root can enter.
+pub fn private_directory() -> io::Result<tempfile::TempDir> {
+    tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir()
+}
+
 /// The directory that a file is in; `.` for a bare name.
 pub fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))

@@ -11,7 +11,7 @@ use suture_proposal::daemons::written;
 use toml::Table;
 
 use crate::Voice;
-use crate::machine::{daemons, footprint, require_root, write};
+use crate::machine::{close, daemons, footprint, require_root, write};
 
 pub(crate) const DIRECTORY: &str = "/var/lib/suture/fix/updates";
 pub(crate) const BUNDLE: &str = "update.bundle";
@@ -29,6 +29,8 @@ impl Kept {
 
     /// The directory stays for as long as the old version may have to be restored from it.
     fn go_to(&self, side: Side) -> Result<Vec<String>, String> {
+        // The worker locks this directory, and so could anybody who can read it.
+        close(Path::new(DIRECTORY)).map_err(|failure| failure.in_one_line())?;
         let result = LocalUpdate { bundle: &self.0.join(BUNDLE), rules: &self.rules()? }.go_to(side);
         if !suture_host::engine::update::has_begun(&self.0) {
             // It would only take up space.
@@ -42,7 +44,7 @@ pub(super) fn install(name: &str, rule: Table, bundle: &[u8]) -> Result<(), Stri
     let kept = Kept(Path::new(DIRECTORY).join(format!("{}-{name}", jiff::Timestamp::now().as_second())));
     // The command that restarts the service may hold a password.
     let stored = write(&kept.0.join(RULE), 0o600, written("patch", &[rule]))
-        .and_then(|()| write(&kept.0.join(BUNDLE), 0o644, bundle));
+        .and_then(|()| write(&kept.0.join(BUNDLE), 0o600, bundle));
     stored.map_err(|failure| failure.in_one_line())?;
     kept.go_to(Side::New).map(drop)
 }

@@ -18,7 +18,7 @@ use toml::{Table, Value};
 use crate::Voice;
 use crate::machine::footprint::FIX_STATE;
 use crate::machine::units::FIX;
-use crate::machine::{locks, wait, write};
+use crate::machine::{close, locks, wait, write};
 
 /// How long the agent may try a busy process.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -216,7 +216,8 @@ impl Keeper {
         if !probed.0.is_empty() {
             write(&probe_file(&bundles().join(&file)), 0o644, serde_json::json!(probed).to_string())?;
         }
-        write(&bundles().join(file), 0o644, bundle)?;
+        // A bundle has the source change, which may be private.
+        write(&bundles().join(file), 0o600, bundle)?;
         self.patches.push(Kept::read(rule)?);
         self.store(voice)?;
         // The agent doesn't notice a manual revert unless it looks again.
@@ -292,6 +293,7 @@ impl Keeper {
         let head = format!(
             "# Written by `suture fix`.\nversion = 1\nfolder = \"{FIX_STATE}/bundles\"\nunverified = true\n"
         );
+        close(&bundles())?;
         write(&path("agent.toml"), 0o644, head + &rules)?;
         if suture_node::status(&state()).is_err() {
             FIX.start()?;

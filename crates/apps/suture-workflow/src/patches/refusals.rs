@@ -107,7 +107,7 @@ impl Refusals {
                 has_patch: !made.deltas.is_empty(),
                 fates: made.fates.clone(),
             };
-            let _ = write(&self.file, 0o644, serde_json::json!(attempt).to_string());
+            let _ = write(&self.file, 0o600, serde_json::json!(attempt).to_string());
         }
     }
 }

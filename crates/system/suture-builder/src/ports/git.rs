@@ -19,7 +19,7 @@ pub(super) struct Git(TempDir);
 
 impl Git {
     pub(super) fn new() -> Result<Self, String> {
-        let git = Self(tempfile::tempdir().map_err(|error| error.to_string())?);
+        let git = Self(suture_os::files::private_directory().map_err(|error| error.to_string())?);
         git.run(&["init", "--quiet", "--bare", "--template="]).map(|_| git)
     }
 

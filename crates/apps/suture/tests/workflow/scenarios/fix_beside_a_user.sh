@@ -18,6 +18,9 @@ answers fixed
 for lock in /run/suture-{fix,setup}.lock /var/lib/suture/fix/state/lock; do
   exits 66 as_user flock --nonblock "$lock" true
 done
+bundles=(/var/lib/suture/fix/bundles/*.bundle)
+[ -s "${bundles[0]}" ]
+exits 1 as_user cat "${bundles[0]}"
 
 # A command that has to wait says for whom.
 exec {held}> /run/suture-fix.lock
