@@ -51,8 +51,10 @@ pub use run::run;
 pub use settings::{SettingsFile, bundles_of_machine, check_settings};
 pub use worker::run as work;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
+
+use suture_os::owners::others_may_write;
 
 /// Where the settings are, unless an option says otherwise.
 pub const DEFAULT_SETTINGS: &str = "/etc/suture/agent.toml";
@@ -128,32 +130,6 @@ impl StateDirectory {
     fn datastore(&self) -> PathBuf {
         self.0.join("channel-state")
     }
-}
-
-/// Returns the reason if a user other than root or the agent's own can change `path`. That user
-/// could make the agent run any code.
-fn others_may_write(path: &Path) -> Option<String> {
-    use std::os::unix::fs::MetadataExt as _;
-    const OTHERS_WRITE: u32 = 0o022;
-    const STICKY: u32 = 0o1000;
-    let metadata = path.metadata().ok()?;
-    let (owner, mode) = (metadata.uid(), metadata.mode());
-    if owner != 0 && owner != suture_os::process::effective_uid() {
-        return Some(format!("`{}` belongs to the user with the id {owner}", path.display()));
-    }
-    let is_open =
-        mode & OTHERS_WRITE != 0 && !(metadata.is_dir() && mode & STICKY != 0) && !is_config_map(path);
-    is_open.then(|| format!("others may write to `{}` (mode {:04o})", path.display(), mode & 0o7777))
-}
-
-/// Whether a directory is a volume that the kubelet fills. It has mode 0777, but containers can only mount it read-only.
-fn is_config_map(directory: &Path) -> bool {
-    use std::os::unix::fs::MetadataExt as _;
-
-    use nix::sys::statvfs::{FsFlags, statvfs};
-    // A read-only mount alone proves nothing, since others may have a writable one. Only root can make this link.
-    directory.join("..data").symlink_metadata().is_ok_and(|link| link.is_symlink() && link.uid() == 0)
-        && statvfs(directory).is_ok_and(|mount| mount.flags().contains(FsFlags::ST_RDONLY))
 }
 
 /// The timeout of one operation on a busy process. The step machine retries later.

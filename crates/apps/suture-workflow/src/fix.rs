@@ -36,6 +36,7 @@ pub use crate::patches::refusals::Reasons;
 use crate::patches::refusals::Refusals;
 use crate::patches::{Supply, rehearse};
 use crate::prerequisites::{MissingTools, unsupported_go};
+pub use crate::recipes::UsedRecipe;
 use crate::scan::report::{Report, Row};
 use crate::scan::{Data, Scanned, Scanner, introduced};
 use suture_proposal::advisories::Advisories;
@@ -106,6 +107,9 @@ pub struct Finding {
     /// The programs that its build needs and this machine lacks.
     #[serde(skip_serializing_if = "MissingTools::is_empty")]
     pub missing_tools: MissingTools,
+    /// The recipes for its vulnerabilities.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub recipes: BTreeMap<String, UsedRecipe>,
     /// Upstream's tests of the fixes that were ported just now.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tests: UpstreamTests,
@@ -299,6 +303,7 @@ impl Request<'_> {
         let refusals = Refusals::of(&update, self.supply, &jvms);
         let (fates, refused_before, missing_tools, tests, is_retried) = Default::default();
         let mut finding = Finding {
+            recipes: crate::recipes::used(&update, self.supply),
             update,
             processes,
             packages,

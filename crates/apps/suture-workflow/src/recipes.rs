@@ -1,11 +1,15 @@
 //! Finds the recipes that Suture ships, and those of the user.
 
-use std::path::Path;
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
+use serde::Serialize;
 use suture_advisory::recipe::{BYTES_MAX, Recipe};
 use suture_fleet_api::software::Gap;
 use suture_host::comparison::Choices;
 use suture_host::{Failure, files};
+use suture_proposal::update::Update;
 use walkdir::{DirEntry, WalkDir};
 
 use crate::supply::Supply;
@@ -19,28 +23,70 @@ const SHIPPED: &[&str] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
 /// The shipped recipes and then the user's, with the files that can't be used.
 pub(crate) fn all(supply: &Supply) -> (Vec<Recipe>, Vec<Gap>) {
     let shipped = SHIPPED.iter().filter(|_| !supply.own_recipes_only).flat_map(|text| Recipe::parse(text));
-    let (mut recipes, mut gaps, top) = (shipped.collect::<Vec<_>>(), Vec::new(), supply.place(FOLDER));
+    let (own, gaps) = own(supply);
+    (shipped.chain(own.into_iter().map(|(_, recipe)| recipe)).collect(), gaps)
+}
+
+/// A recipe that a build will use.
+#[derive(Debug, Serialize)]
+pub struct UsedRecipe {
+    /// Its file, unless Suture ships it.
+    pub file: Option<PathBuf>,
+    /// Who answers for it.
+    pub author: String,
+    /// What the patch does.
+    pub summary: String,
+}
+
+/// The recipes that change code for an update, by the ids of their vulnerabilities.
+pub(crate) fn used(update: &Update, supply: &Supply) -> BTreeMap<String, UsedRecipe> {
+    let own = LazyCell::new(|| own(supply).0);
+    let recipes =
+        update.steps().flat_map(|step| step.holes.iter().filter_map(|id| Some((id, step.recipe(id)?))));
+    let describe = |(id, recipe): (&String, &Recipe)| {
+        let file = own.iter().rfind(|(_, own)| own == recipe).map(|(file, _)| file.clone());
+        (id.clone(), UsedRecipe { file, author: recipe.author.clone(), summary: recipe.summary.clone() })
+    };
+    recipes.filter(|(_, recipe)| recipe.needs_restart.is_none()).map(describe).collect()
+}
+
+/// The user's recipes, and the files that can't be used.
+fn own(supply: &Supply) -> (Vec<(PathBuf, Recipe)>, Vec<Gap>) {
+    let (mut recipes, mut gaps, top) = (Vec::new(), Vec::new(), supply.place(FOLDER));
     let is_visible = |entry: &DirEntry| !entry.file_name().as_encoded_bytes().starts_with(b".");
     let entries =
         WalkDir::new(&top).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_visible);
     for entry in entries.take_while(|_| files::may_exist(&top)) {
-        let (path, result) = match &entry {
+        let result = match &entry {
             Ok(entry) if !is_recipe(entry.path()) => continue,
-            Ok(entry) => {
-                (entry.path(), read(entry.path()).map_err(|failure| failure.why.unwrap_or(failure.what)))
-            }
-            Err(error) => (error.path().unwrap_or(&top), Err(error.to_string())),
+            Ok(entry) => read_protected(entry.path()).map(|recipe| (entry.path().to_owned(), recipe)),
+            Err(error) => Err(unusable(error.path().unwrap_or(&top), &error.to_string())),
         };
         match result {
             Ok(recipe) => recipes.push(recipe),
-            Err(why) => gaps.push(Gap::new(
-                path.display().to_string(),
-                format!("the recipe can't be used: {why}"),
-                "correct or remove it",
-            )),
+            Err(gap) => gaps.push(gap),
         }
     }
     (recipes, gaps)
+}
+
+/// A recipe is code for the target process, and can also close a finding.
+fn read_protected(path: &Path) -> Result<Recipe, Gap> {
+    if let Some(why) = suture_os::owners::others_may_replace(path) {
+        return Err(Gap::new(
+            path.display().to_string(),
+            format!("the recipe is ignored, because other users can change it: {why}"),
+            format!(
+                "review it, and keep it where only you or root can write, such as {}/{FOLDER}",
+                Supply::SOURCES
+            ),
+        ));
+    }
+    read(path).map_err(|failure| unusable(path, &failure.why.unwrap_or(failure.what)))
+}
+
+fn unusable(path: &Path, why: &str) -> Gap {
+    Gap::new(path.display().to_string(), format!("the recipe can't be used: {why}"), "correct or remove it")
 }
 
 pub(crate) fn is_recipe(path: &Path) -> bool {

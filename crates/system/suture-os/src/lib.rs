@@ -4,5 +4,6 @@
 pub mod command;
 pub mod files;
 pub mod lock;
+pub mod owners;
 pub mod process;
 pub mod sockets;

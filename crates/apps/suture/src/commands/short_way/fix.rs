@@ -120,6 +120,11 @@ fn list(survey: &Survey, look: &Look) -> Page {
         )));
         let rows: Vec<_> = survey.report.verdicts.iter().filter(|row| finding.explains(row)).collect();
         verdicts::update(&mut page, update, fates, refused_before, &rows, "patched");
+        for (id, recipe) in finding.recipes.iter().filter(|(id, _)| !fates.contains_key(*id)) {
+            let file = recipe.file.as_ref().map_or("shipped".into(), |file| file.to_string_lossy());
+            let text = format!("{id}, {file} ({}): {}", recipe.author, recipe.summary);
+            verdicts::line(&mut page, "by recipe", Tone::Warn, &clean(&text));
+        }
     }
     page
 }

@@ -10,6 +10,23 @@ go_library v1.0.1 fixed
 advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
 start goserver
 
+# A recipe counts only if no other user can change it, or the way to it. The list before the question names it.
+recipe CVE-2099-0001 example.org/answer 1.0.0 <<< 'edit = [{ file = "source.go", find = ["vulnerable"], replace = "recipe" }]'
+file=$RECIPES/CVE-2099-0001.toml
+is_ignored() {
+  exits 3 suture fix goserver --dry-run --json
+  json '.updates[0].recipes == null and (.unchecked | tostring | contains("other users can change it"))'
+}
+for place in "$file" "$RECIPES"; do
+  chmod o+w "$place" && is_ignored
+  chmod o-w "$place" && chown 1500 "$place" && is_ignored
+  chown 0 "$place"
+done
+exits 3 suture fix goserver --dry-run
+prints "by recipe CVE-2099-0001, $file"
+mkdir -m 777 open
+mv "$file" open && ln -s "$WORK"/open/*.toml "$file" && is_ignored
+
 # Earlier releases left this lock readable.
 install -m 644 /dev/null /run/suture-setup.lock
 exits '[01]' suture fix goserver --yes --probation 1s --json
