@@ -13,7 +13,6 @@ use sha2::{Digest as _, Sha256};
 use crate::error::BuildError;
 use crate::interrupt::Watch;
 use crate::package::{tool, watched};
-use crate::sandbox::downloader;
 use crate::{ModuleChange, ModuleFix, crate_lock, patch, tree};
 
 const LOCK: &str = "Cargo.lock";
@@ -85,15 +84,15 @@ pub(crate) fn check_shown(watch: &Watch, source: &Path, fix: &[u8]) -> Result<()
     Err(BuildError::PatchDoesNotApply { said })
 }
 
-/// Cargo reads settings from all directories above its own. So it runs in the user's tree, and not below `/tmp`.
+/// Runs cargo on a copy, with the settings of the user's tree.
 fn cargo(watch: &Watch, source: &Path, copy: &Path, words: &[&str]) -> Result<String, BuildError> {
     let manifest = copy.join("Cargo.toml");
     let failed = |said: String| BuildError::doing("running `cargo`")(io::Error::other(said));
     if !has_locked_crates(source) || copy.join(LOCK).is_symlink() {
         return Err(failed(format!("{LOCK} is not a regular file of the source tree")));
     }
-    let mut cargo = downloader("cargo");
-    cargo.current_dir(source).args(words).args(["--quiet", "--manifest-path"]).arg(manifest);
+    let mut cargo = crate::cargo_settings::command(source);
+    cargo.args(words).args(["--quiet", "--manifest-path"]).arg(manifest);
     tool::attempt(watch, &mut cargo)?.map_err(failed)
 }
 

@@ -161,7 +161,10 @@ impl Isolated {
         if let Some((place, copy)) = &self.repository {
             sandbox.mount(place, Mount::ReadOnly(copy.clone()));
         }
-        cargo::show(&mut sandbox, scratch, &self.source, &home)?;
+        // The tree that Suture writes for a Go program has no Rust.
+        if !Recipe::has_written(&self.source) {
+            cargo::show(&mut sandbox, scratch, &self.source, &home)?;
+        }
         show_tools(&mut sandbox, scratch, &home);
         if let Some(go) = &self.go {
             go.show(&mut sandbox, scratch)?;

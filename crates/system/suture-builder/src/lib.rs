@@ -22,6 +22,7 @@
 
 mod artifact;
 mod build_path;
+mod cargo_settings;
 mod command;
 mod coverage;
 mod crate_hashes;

@@ -9,18 +9,19 @@ use std::process::Command;
 use toml::{Table, Value};
 
 use super::{add_file, inherit};
-use crate::sandbox::{Mount, Sandbox, downloader, files};
+use crate::cargo_settings;
+use crate::sandbox::{Mount, Sandbox, files};
 use crate::scratch::Scratch;
 
 const TABLES: &str = "alias build env patch profile registries resolver source target unstable";
 /// Keys of `[build]` that name something outside the sandbox.
 const OUTSIDE: [&str; 4] = ["target-dir", "build-dir", "rustc-wrapper", "rustc-workspace-wrapper"];
 
-/// Downloads the crates of `tree`. It runs in the user's `source`: settings that a fix brings could name a program.
+/// Downloads the crates of `tree`. It uses the settings of the user's `source`: settings that a fix brings could name a program.
 pub(super) fn fetch(source: &Path, tree: &Path, run: &str) -> Option<Command> {
     let manifest = Some(tree.join("Cargo.toml")).filter(|path| path.exists())?;
-    let mut cargo = downloader("cargo");
-    cargo.current_dir(source).args(["fetch", "--quiet", "--manifest-path"]).arg(manifest);
+    let mut cargo = cargo_settings::command(source);
+    cargo.args(["fetch", "--quiet", "--manifest-path"]).arg(manifest);
     cargo.args(["--locked", "--frozen", "--offline"].into_iter().filter(|option| run.contains(option)));
     source.join("Cargo.toml").exists().then_some(cargo)
 }
@@ -52,20 +53,18 @@ pub(super) fn show(sandbox: &mut Sandbox, scratch: &Scratch, source: &Path, home
             || is("CARGO_REGISTRIES_", "_INDEX") && env::var(name).is_ok_and(|url| !has_login(&url))
     });
     sandbox.set("CARGO_NET_OFFLINE", "true");
-    for directory in source.ancestors().skip(1).map(|above| above.join(".cargo")).chain([cargo]) {
-        for file in ["config", "config.toml"].map(|name| directory.join(name)) {
-            let Ok(text) = fs::read_to_string(&file) else { continue };
-            let settings = without_credentials(&text)
-                .ok_or_else(|| io::Error::other(format!("`{}` is not valid TOML", file.display())))?;
-            let sources =
-                settings.get("source").and_then(Value::as_table).into_iter().flat_map(Table::values);
-            for local in sources
-                .filter_map(|source| source.get("local-registry").or(source.get("directory"))?.as_str())
-            {
-                sandbox.show(&directory.with_file_name(local));
-            }
-            add_file(sandbox, scratch, &file, &settings.to_string())?;
+    let above = cargo_settings::above(source, &cargo_settings::FILES);
+    for file in above.into_iter().chain(["config", "config.toml"].map(|name| cargo.join(name))) {
+        let Ok(text) = fs::read_to_string(&file) else { continue };
+        let settings = without_credentials(&text)
+            .ok_or_else(|| io::Error::other(format!("`{}` is not valid TOML", file.display())))?;
+        let sources = settings.get("source").and_then(Value::as_table).into_iter().flat_map(Table::values);
+        for local in
+            sources.filter_map(|source| source.get("local-registry").or(source.get("directory"))?.as_str())
+        {
+            sandbox.show(&suture_os::files::directory_of(&file).with_file_name(local));
         }
+        add_file(sandbox, scratch, &file, &settings.to_string())?;
     }
     Ok(())
 }

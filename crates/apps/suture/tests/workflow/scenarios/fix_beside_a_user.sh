@@ -27,6 +27,11 @@ prints "by recipe CVE-2099-0001, $file"
 mkdir -m 777 open
 mv "$file" open && ln -s "$WORK"/open/*.toml "$file" && is_ignored
 
+# Tools look for settings in all directories above a build.
+as_user mkdir "$TMPDIR"/.{cargo,git}
+as_user mkfifo "$TMPDIR/.cargo/config"
+echo junk | as_user tee "$TMPDIR"/{.cargo/config.toml,go.work,go.mod}
+
 # Earlier releases left this lock readable.
 install -m 644 /dev/null /run/suture-setup.lock
 exits '[01]' suture fix goserver --yes --probation 1s --json

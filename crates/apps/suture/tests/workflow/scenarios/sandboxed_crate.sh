@@ -16,6 +16,11 @@ fn main() {
 END
 rust_library 1.0.1 fixed build.rs
 export CARGO_REGISTRY_TOKEN=secret
+# Another user's settings above the tree count neither for the download nor for the build.
+chmod 1777 "$WORK"
+install -d -o 1500 .cargo
+echo junk | tee .cargo/config.toml > rust-toolchain.toml
+chown 1500 .cargo/config.toml rust-toolchain.toml
 
 build=(suture build --json --source rustserver --running bin/rustserver --run 'cargo build --release --locked'
   --artifact target/release/rustserver --module answer@1.0.1 -o fix.delta)
