@@ -50,6 +50,9 @@ impl<'a> Download<'a> {
         if self.url.starts_with("http:") {
             // The machine may have no certificates.
             client = client.tls_certs_only([]);
+        } else {
+            // This holds for redirects too.
+            client = client.https_only(true);
         }
         if reqwest::Url::parse(&self.url)?
             .host_str()

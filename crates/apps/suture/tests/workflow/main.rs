@@ -35,6 +35,7 @@ scenarios! {
     agent_config_map
     fix_beside_a_user
     fix_debian_package
+    fix_foreign_links
     fix_go_dependency
     fix_go_module
     fix_go_one_build

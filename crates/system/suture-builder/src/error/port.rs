@@ -32,7 +32,7 @@ impl PortError {
     pub(super) fn help(&self) -> &'static str {
         match self {
             Self::NoCommit { .. } => {
-                "let `git` reach the repository, or name a mirror with url.BASE.insteadOf"
+                "let `git` reach the repository over HTTPS, with credential.URL.helper for a login, or name a mirror with url.BASE.insteadOf"
             }
             Self::NoTwin { .. } => {
                 "set JAVA_HOME to the major version of the JDK that the jar's manifest names"

@@ -82,7 +82,7 @@ impl Repositories {
     fn merging(&mut self, review: &Review, fixed: &str) -> Result<Vec<Commit>, PortError> {
         let key = (review.repository(), fixed.to_owned());
         if !self.histories.contains_key(&key) {
-            let history = self.reach(&key.0, review, || Git::new()?.history(&key.0, fixed))?;
+            let history = self.reach(&key.0, review, || Git::new(&key.0)?.history(&key.0, fixed))?;
             self.histories.insert(key.clone(), history);
         }
         let merging = self.histories[&key].iter().filter(|(_, message)| review.is_merged_by(message));
@@ -110,7 +110,7 @@ impl Repositories {
 }
 
 fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
-    let git = Git::new()?;
+    let git = Git::new(repository)?;
     git.run(&["fetch", "--quiet", "--no-tags", "--depth=2", "--", repository, hash])?;
     let listed = git.text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
     let mut changes = Changes::new();

@@ -1,5 +1,8 @@
-//! Reads other people's repositories with `git`, so that the user's mirrors and logins count. Nothing is checked out.
+//! Reads other people's repositories with `git`, so that the user's mirrors count. Nothing is checked out.
+//!
+//! An advisory can link to any host. That host gets only HTTPS requests, and only the logins that are meant for it.
 
+use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -11,20 +14,82 @@ const TIMEOUT: Duration = Duration::from_mins(10);
 /// A security fix is seldom merged long before its release.
 const HISTORY_DEPTH: &str = "--depth=300";
 
+/// A redirect may lead to these too.
+const UNENCRYPTED: [&str; 2] = ["http", "ftp"];
+/// Credential helpers that answer only for the hosts whose logins they have stored.
+const HELPERS_BY_HOST: [&str; 3] = ["cache", "libsecret", "store"];
+/// Overrides the settings of protocols.
+const ALLOWED_PROTOCOLS: &str = "GIT_ALLOW_PROTOCOL";
+
 /// The hashes and messages of commits, the oldest first.
 pub(super) type History = Vec<(String, String)>;
 
-/// A temporary bare repository.
-pub(super) struct Git(TempDir);
+/// A temporary bare repository that fetches from one address.
+pub(super) struct Git {
+    directory: TempDir,
+    /// The options that all commands get.
+    options: Vec<String>,
+    variables: Vec<(&'static str, String)>,
+}
 
 impl Git {
-    pub(super) fn new() -> Result<Self, String> {
-        let git = Self(suture_os::files::private_directory().map_err(|error| error.to_string())?);
-        git.run(&["init", "--quiet", "--bare", "--template="]).map(|_| git)
+    pub(super) fn new(repository: &str) -> Result<Self, String> {
+        let directory = suture_os::files::private_directory().map_err(|error| error.to_string())?;
+        let mut git = Self { directory, options: Vec::new(), variables: Vec::new() };
+        git.run(&["init", "--quiet", "--bare", "--template="])?;
+        // The user has chosen a mirror, with its protocol.
+        let address = git.text(&["ls-remote", "--get-url", "--", repository])?;
+        if address.starts_with("https://") {
+            git.require_encryption();
+        }
+        if address.trim_end() == repository {
+            git.withhold_general_logins()?;
+        }
+        Ok(git)
+    }
+
+    fn set(&mut self, setting: String) {
+        self.options.extend(["-c".to_owned(), setting]);
+    }
+
+    fn require_encryption(&mut self) {
+        for protocol in UNENCRYPTED {
+            self.set(format!("protocol.{protocol}.allow=never"));
+        }
+        if let Some(list) = std::env::var_os(ALLOWED_PROTOCOLS) {
+            let list = list.to_string_lossy();
+            let allowed: Vec<_> = list.split(':').filter(|name| !UNENCRYPTED.contains(name)).collect();
+            self.variables.push((ALLOWED_PROTOCOLS, allowed.join(":")));
+        }
+    }
+
+    /// Empties the lists of helpers and headers, and adds those helpers again that are limited to certain hosts.
+    /// Git lets no general setting clear the headers for a certain host.
+    fn withhold_general_logins(&mut self) -> Result<(), String> {
+        let quoted = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+        let mut text = "[http]\nextraHeader =\n[credential]\nhelper =\n".to_owned();
+        let settings = self.text(&["config", "--null", "--list"])?;
+        for (key, helper) in settings.split('\0').filter_map(|entry| entry.split_once('\n')) {
+            let Some(section) = key.strip_suffix(".helper") else { continue };
+            let is_by_host =
+                helper.split_whitespace().next().is_none_or(|name| HELPERS_BY_HOST.contains(&name));
+            let section = match section.strip_prefix("credential.") {
+                Some(address) => format!("credential \"{}\"", quoted(address)),
+                None if section == "credential" && is_by_host => section.to_owned(),
+                None => continue,
+            };
+            let _ = writeln!(text, "[{section}]\nhelper = \"{}\"", quoted(helper));
+        }
+        // A helper's text may hold a password, which other users could read on a command line.
+        let file = self.path().join("logins");
+        std::fs::write(&file, text).map_err(|error| error.to_string())?;
+        self.set(format!("include.path={}", file.display()));
+        self.variables.push(("GIT_ASKPASS", String::new()));
+        Ok(())
     }
 
     pub(super) fn path(&self) -> &Path {
-        self.0.path()
+        self.directory.path()
     }
 
     pub(super) fn run(&self, arguments: &[&str]) -> Result<Vec<u8>, String> {
@@ -33,6 +98,7 @@ impl Git {
         for variable in ["GIT_WORK_TREE", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR"] {
             git.env_remove(variable);
         }
+        git.envs(self.variables.iter().cloned()).args(&self.options);
         let run = succeed(git.args(arguments), TIMEOUT, Leftovers::Kill);
         run.map(|run| run.stdout.bytes()).map_err(|why| format!("`git` {why}"))
     }
