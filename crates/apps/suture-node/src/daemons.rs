@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
-use suture_agent::{Account, Settings};
+use suture_agent::{Account, Identity, Settings};
 use suture_host::software::{self, Running};
 use suture_os::sockets::{Protocol, listening};
 use suture_proposal::consensus::Role;
@@ -23,6 +23,21 @@ pub fn by_name(pids: &[i32]) -> BTreeMap<String, Vec<i32>> {
         all.entry(software::name(pid)).or_default().push(pid);
     }
     all
+}
+
+/// What the rules of an agent can tell about a process.
+pub fn snapshot(pid: i32) -> suture_agent::Process {
+    crate::observe::process(pid, Vec::new(), Vec::new())
+}
+
+/// The daemon that a process belongs to. A systemd unit of its own outlasts more changes than its user and its main code.
+pub fn identity(pid: i32) -> Identity {
+    let (name, leader) = (software::name(pid), crate::observe::leader(pid));
+    if let Some(unit) = suture_host::engine::update::units(&[leader]).ok().and_then(|mut units| units.pop()) {
+        return Identity { name, unit: Some(unit), ..Identity::default() };
+    }
+    let suture_agent::Process { user, main, .. } = snapshot(pid);
+    Identity { name, unit: None, user: Some(user), main: Some(main).filter(|main| !main.is_empty()) }
 }
 
 /// Those that root or a system account runs, or else all. A check of an ordinary user's port would fail at that user's will.

@@ -22,6 +22,14 @@ impl StateDirectory {
         File::open(self.lock()).is_ok_and(|lock| lock.try_lock_shared().is_err())
     }
 
+    /// Whether its agent runs another program than this one, as after an upgrade. The size tells builds apart.
+    pub fn has_other_program(&self) -> bool {
+        let size =
+            |process: &str| std::fs::metadata(format!("/proc/{process}/exe")).ok().map(|file| file.len());
+        let agent = suture_os::lock::holders(&self.lock()).into_iter().find_map(|pid| size(&pid.to_string()));
+        agent.is_some() && agent != size("self")
+    }
+
     /// Whether its agent has been in a fleet.
     pub fn has_fleet(&self) -> bool {
         files::may_exist(&self.fleet())

@@ -27,6 +27,9 @@ use crate::{StateDirectory, catalog};
 
 /// How often all processes are listed, with and without process events from the kernel.
 const PROCESSES_EVERY: Duration = Duration::from_secs(10);
+/// When a new process of root is first asked for its user again, and up to which age. The pauses double.
+const USER_AFTER: Duration = Duration::from_millis(100);
+const USER_WITHIN: Duration = Duration::from_mins(10);
 const PROCESSES_EVERY_NO_EVENTS: Duration = Duration::from_secs(1);
 /// How long the event with the exit status may take, once a process is gone.
 const EXIT_EVENT_WITHIN: Duration = Duration::from_secs(1);
@@ -216,11 +219,23 @@ impl Keeper {
         let process = self.observer.started(pid, &|build| builds.contains(build));
         tracing::trace!("process {pid} runs another program, of interest: {}", process.is_some());
         if let Some(process) = process {
+            self.await_user(&process);
             self.step(Input::Seen(vec![process]));
         } else if self.knows(pid) {
             self.step(Input::Unseen(pid));
         }
         self.await_libraries(pid);
+    }
+
+    /// No event that the agent listens to tells when a daemon drops its privileges.
+    fn await_user(&mut self, process: &suture_agent::Process) {
+        let (pid, age) = (process.pid, process.origin.age);
+        if age < USER_WITHIN
+            && self.settings.patches.iter().any(|rule| rule.awaits_user_of(process))
+            && self.looks.iter().all(|(_, own)| *own != pid)
+        {
+            self.looks.push((self.now() + age.max(USER_AFTER), pid));
+        }
     }
 
     fn await_libraries(&mut self, pid: i32) {
@@ -323,6 +338,7 @@ impl Keeper {
                     if !process.old_code.is_empty() && self.looks.iter().all(|(_, own)| *own != pid) {
                         self.looks.push((self.now() + pause, pid));
                     }
+                    self.await_user(&process);
                     seen.push(*process);
                 }
                 Look::Gone => self.lose(pid),

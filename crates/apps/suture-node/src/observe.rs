@@ -201,10 +201,12 @@ pub(crate) fn covered(rules: &[PatchRule], scope: Option<&BTreeSet<i32>>) -> Res
 }
 
 pub(crate) fn process(pid: i32, builds: Vec<String>, patches: Vec<(String, PatchState)>) -> Process {
+    let program = program(pid).unwrap_or_default();
     Process {
         pid,
         name: suture_os::process::name(pid),
-        program: program(pid).unwrap_or_default(),
+        main: suture_host::software::main_of(pid, &program),
+        program,
         user: user(pid),
         units: processes::units(pid),
         builds,

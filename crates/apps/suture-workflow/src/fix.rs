@@ -1,5 +1,6 @@
 //! `suture fix`: closes the vulnerabilities of one machine that has no trust root.
 
+mod audience;
 pub(crate) mod installed;
 pub(crate) mod keeper;
 mod proofs;
@@ -13,11 +14,10 @@ use std::time::Duration;
 use serde::Serialize;
 use suture_fleet_api::scan::ScanVerdict;
 use suture_fleet_api::software::{Gap, Service};
+use suture_host::Failure;
 use suture_host::listing::fixes::{self, Fix};
 use suture_host::software::{self, Running};
 use suture_host::trust::trust_dir;
-use suture_host::{Failure, processes};
-use suture_proposal::daemons::Daemon;
 use suture_proposal::update::{Fate, Fates, Target, Update, merge};
 use suture_proposal::upstream::UpstreamTests;
 use suture_proposal::{Authorship, marks};
@@ -28,7 +28,7 @@ use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
 use self::proofs::Proofs;
 pub use self::restart::{Restart, RestartState};
-use self::selection::{Scope, await_start, names, unknown};
+use self::selection::{Scope, await_start, unknown};
 use crate::Voice;
 use crate::machine::{daemons, footprint, require_root};
 use crate::patches::make::{Maker, obstacle};
@@ -152,10 +152,6 @@ impl Finding {
             self.fates.extend(fate.map(|fate| (id.clone(), fate)));
         }
     }
-
-    fn daemons(&self) -> Vec<Daemon> {
-        self.processes.iter().map(|(name, pids)| daemons::describe(name, pids)).collect()
-    }
 }
 
 /// Where the agents of this machine keep their bundles.
@@ -214,7 +210,7 @@ impl Survey {
             .map(|row| (row.build.clone(), row.id.clone()))
             .collect();
         match &self.scope {
-            Scope::Processes(_) | Scope::Daemon(_) => {}
+            Scope::Processes(_) | Scope::Daemons(_) => {}
             Scope::Component(word) => {
                 updates.retain(|update| update.is_called(word));
                 let is_meant = |row: &Row| {
@@ -343,7 +339,7 @@ impl Request<'_> {
         }
         finding.fates.retain(|id, _| !tried.contains(id));
         let kept = keeper.fates_of(&finding.update);
-        if let Some(fates) = keeper.in_force(&finding.update, &finding.daemons()) {
+        if let Some(fates) = keeper.in_force(&finding.update, finding.processes.values().flatten()) {
             finding.fates = fates;
             let known = finding.refusals.conclusive().filter(|_| !self.again);
             for id in
@@ -443,7 +439,7 @@ impl Request<'_> {
                 (bundle, made.fates)
             };
             // They may have been restarted during the builds.
-            let mut now = daemons::by_name(&processes::all()?);
+            let mut now = survey.scope.processes()?;
             finding
                 .processes
                 .iter_mut()
@@ -456,7 +452,7 @@ impl Request<'_> {
             let refusal = Keeper::locked(voice)?.keep(
                 &update.name(),
                 (&bundle, &probed),
-                &checked.collect::<Vec<_>>(),
+                (&checked.collect::<Vec<_>>(), survey.scope.only()),
                 self.probation,
                 voice,
             )?;
@@ -477,11 +473,5 @@ impl Request<'_> {
 /// Takes back the patches that a word names, or all. Returns their titles.
 pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec<String>, Failure> {
     require_root("fix")?;
-    let names = target.map(names).unwrap_or_default();
-    let is_meant = |update: &Update, own: &[String]| {
-        target.is_none_or(|word| {
-            update.is_called(word) || own.iter().any(|name| name == word || names.contains(name))
-        })
-    };
-    if is_dry { Keeper::read() } else { Keeper::locked(voice) }?.remove(&is_meant, is_dry, voice)
+    if is_dry { Keeper::read() } else { Keeper::locked(voice) }?.remove(target, is_dry, voice)
 }

@@ -125,6 +125,8 @@ pub struct Process {
     pub name: String,
     /// The path of its program.
     pub program: String,
+    /// The main class or jar of a JVM, the script of an interpreter, or else the program. Empty if it is unknown.
+    pub main: String,
     /// Its real user id. A forked child has that of the process that it descends from.
     pub user: u32,
     /// The systemd units that it belongs to, with and without `.service`.

@@ -40,7 +40,7 @@ pub use messages::{Child, Effect, End, Goal, Input, Order, Outcome, Refusal, Rep
 pub use saved_state::{Memory, MemoryError};
 pub use settings::{
     CheckpointMethod, CheckpointSettings, EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver,
-    InstanceRule, KubernetesSettings, PatchRule, RedisLogin, SETTINGS_BYTES_MAX, ServerOptions,
+    Identity, InstanceRule, KubernetesSettings, PatchRule, RedisLogin, SETTINGS_BYTES_MAX, ServerOptions,
     ServerSettings, Settings, SettingsError, Source, UpdateSettings, Wanted, Website,
 };
 pub use signals::{Metric, SignalSettings, SignalSource};

@@ -2,7 +2,10 @@
 
 mod fleet;
 mod group;
+mod identity;
 mod instance;
+#[cfg(test)]
+mod tests;
 mod update;
 
 use std::collections::BTreeMap;
@@ -15,6 +18,7 @@ use thiserror::Error;
 
 pub use self::fleet::{CheckpointMethod, CheckpointSettings, ServerOptions, ServerSettings};
 pub use self::group::{EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver, RedisLogin, Website};
+pub use self::identity::Identity;
 pub use self::instance::{InstanceRule, KubernetesSettings};
 pub use self::update::UpdateSettings;
 use crate::catalog::{Bundle, Process};
@@ -93,6 +97,7 @@ pub struct PatchRule {
     pub state: Wanted,
     pub(crate) names: Vec<String>,
     pub(crate) units: Vec<String>,
+    only: Vec<Identity>,
     /// How long a patch that is new here is watched before it is trusted.
     pub probation: Duration,
     /// How long checks may fail after the service has stopped, started or reloaded.
@@ -151,7 +156,13 @@ impl PatchRule {
 
     /// Whether the rule matches this process. A rule without names and units matches all.
     pub(crate) fn is_for(&self, process: &Process) -> bool {
-        !self.names_processes() || process.is_among(&self.names, &self.units)
+        (!self.names_processes() || process.is_among(&self.names, &self.units))
+            && Identity::admit(&self.only, process)
+    }
+
+    /// Whether it would match a process of root after that has dropped its privileges.
+    pub fn awaits_user_of(&self, process: &Process) -> bool {
+        process.user == 0 && !self.is_for(process) && self.only.iter().any(|daemon| daemon.may_get(process))
     }
 
     /// Whether it is for a process, or may be: without its program, only a shortened name is known.
@@ -205,6 +216,8 @@ struct Patch {
     names: Vec<String>,
     #[serde(default)]
     units: Vec<String>,
+    #[serde(default)]
+    only: Vec<Identity>,
     probation: Option<toml::Spanned<String>>,
     startup: Option<toml::Spanned<String>>,
     #[serde(default)]
@@ -224,6 +237,7 @@ impl Patch {
             state: Wanted::On,
             names: Vec::new(),
             units: Vec::new(),
+            only: Vec::new(),
             probation: None,
             startup: None,
             rescue: false,
@@ -323,6 +337,12 @@ impl Settings {
             });
             let update = patch.update.map(|table| {
                 let start = table.span().start;
+                if !patch.only.is_empty() {
+                    return Err(at(
+                        start,
+                        "a full update can't be limited by `only`; name the `units`".to_owned(),
+                    ));
+                }
                 table.into_inner().settings(&patch.names, &patch.units).map_err(|what| at(start, what))
             });
             let bundle = Glob::new(patch.bundle.as_ref())
@@ -333,6 +353,7 @@ impl Settings {
                 checkpoint: checkpoint.transpose()?,
                 update: update.transpose()?,
                 names: patch.names,
+                only: patch.only,
                 units: patch.units.iter().map(|unit| unit.trim_end_matches(".service").to_owned()).collect(),
                 probation: span(patch.probation.as_ref(), PROBATION)?,
                 startup: span(patch.startup.as_ref(), STARTUP)?,
@@ -419,72 +440,5 @@ impl SettingsError {
         let line_start = before.rfind('\n').map_or(0, |at| at + 1);
         let column = before.get(line_start..).map_or(0, |line| line.chars().count()) + 1;
         Self { line: before.matches('\n').count() + 1, column, what }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const FULL: &str = r#"
-version = 1
-folder = "/etc/suture/bundles"
-
-[[patch]]
-bundle = "redis-*.bundle"
-state = "on"
-names = ["redis-server"]
-units = ["redis.service"]
-probation = "2m"
-
-[[patch.check]]
-command = ["redis-cli", "ping"]
-every = "500ms"
-failures = 2
-
-[[patch.check]]
-memory_mib = 512
-
-[[patch]]
-bundle = "*"
-state = "removed"
-"#;
-
-    fn mistake(text: &str) -> String {
-        Settings::parse(text).unwrap_err().to_string()
-    }
-
-    #[test]
-    fn reads_what_a_person_writes() {
-        let settings = Settings::parse(FULL).unwrap();
-        assert_eq!(settings.source, Source::Folder("/etc/suture/bundles".into()));
-        let [redis, others] = &settings.patches[..] else { panic!("two rules") };
-        assert_eq!((redis.state, others.state), (Wanted::On, Wanted::Removed));
-        assert_eq!(redis.units, ["redis"]);
-        assert_eq!(redis.probation, Duration::from_mins(2));
-        let [ping, memory] = &redis.checks[..] else { panic!("two checks") };
-        assert_eq!((ping.every, ping.failures), (Duration::from_millis(500), 2));
-        assert_eq!(memory.probe, Probe::MemoryMib(512));
-    }
-
-    #[test]
-    fn errors_have_a_position() {
-        let rows = [
-            ("version = 2\nfolder = \"x\"\n", "line 1, column 11: version 2 is unknown here"),
-            ("version = 1\n", "nothing says where bundles come from"),
-            ("version = 1\nfolder = \"x\"\nflavour = 1\n", "line 3, column 1: unknown field `flavour`"),
-            (
-                "version = 1\nfolder = \"x\"\n[[patch]]\nbundle = \"a\"\nprobation = \"10\"\n",
-                "`10` is not a time",
-            ),
-            (
-                "version = 1\nfolder = \"x\"\n[[patch]]\nbundle = \"a\"\n[[patch.check]]\nevery = \"1s\"\n",
-                "line 5, column 1: a check has one of",
-            ),
-            ("version = 1\nfolder = \"x\"\n[[patch]]\nbundle = \"a[\"\n", "line 4, column 10"),
-        ];
-        for (text, expected) in rows {
-            assert!(mistake(text).contains(expected), "{expected}: {}", mistake(text));
-        }
     }
 }

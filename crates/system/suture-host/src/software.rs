@@ -19,7 +19,7 @@ use suture_os::process;
 use suture_process::TargetProcess;
 
 use self::digests::Digests;
-pub use self::scripts::{leads_service, runs_script};
+pub use self::scripts::{leads_service, main_of, runs_script};
 use self::settings::Settings;
 use self::system::System;
 use crate::origin::{DELETED, identity, root};

@@ -91,6 +91,24 @@ impl Directory {
 }
 
 impl Jvm {
+    /// Its main class or module, or the absolute path of its main jar. Empty if its arguments name none.
+    pub fn main(&self) -> String {
+        let (entries, main) = self.class_path();
+        match entries.last() {
+            Some(Entry::Path(jar)) if !main.is_empty() && file_name(jar) == main => {
+                let path = fs::read_link(self.path("cwd")).unwrap_or_default().join(jar);
+                path.components().collect::<PathBuf>().display().to_string()
+            }
+            _ => main,
+        }
+    }
+
+    fn class_path(&self) -> (Vec<Entry>, String) {
+        let options =
+            |path: &str| Some(String::from_utf8_lossy(&read(self.open(Path::new(path))?)?).into_owned());
+        class_path::entries(&self.texts("cmdline"), &self.texts("environ"), &options)
+    }
+
     /// `named_by` gives the attribute `Class-Path` of a jar.
     pub(crate) fn find_sources(&self, named_by: &dyn Fn(&File) -> String) -> Sources {
         // A jar may have been renamed, as to `lib.jar.old`.
@@ -100,10 +118,7 @@ impl Jvm {
                 ARCHIVES.iter().any(|known| ending.trim_end_matches('~').eq_ignore_ascii_case(known))
             })
         };
-        let options =
-            |path: &str| Some(String::from_utf8_lossy(&read(self.open(Path::new(path))?)?).into_owned());
-        let (mut pending, main) =
-            class_path::entries(&self.texts("cmdline"), &self.texts("environ"), &options);
+        let (mut pending, main) = self.class_path();
         let mut found = Sources { main, ..Sources::default() };
         let (mut files, mut entries) = (BTreeSet::new(), BTreeSet::new());
         let mut add = |archive: Archive, found: &mut Sources| {

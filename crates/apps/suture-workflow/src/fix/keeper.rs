@@ -1,12 +1,13 @@
 //! The agent that applies, watches and keeps the patches of `suture fix`. It has settings of its own.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use suture_agent::{BundleStatus, Probation, Wanted};
+use suture_agent::{BundleStatus, Identity, Probation, Wanted};
 use suture_host::listing::fixes::probe_file;
-use suture_host::{Failure, files, software};
+use suture_host::{Failure, files};
 use suture_node::StateDirectory;
 use suture_patch::PatchState;
 use suture_proposal::bundle::{Opened, Record};
@@ -15,10 +16,12 @@ use suture_proposal::update::{Fate, Fates, Update};
 use suture_trust::Probed;
 use toml::{Table, Value};
 
+use super::audience::Audience;
+use super::selection::Scope;
 use crate::Voice;
 use crate::machine::footprint::FIX_STATE;
 use crate::machine::units::FIX;
-use crate::machine::{close, locks, wait, write};
+use crate::machine::{close, daemons, locks, wait, write};
 
 /// How long the agent may try a busy process.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -29,6 +32,7 @@ pub(super) struct Keeper {
     lock: Option<File>,
 }
 
+#[derive(Clone)]
 struct Kept {
     file: String,
     bundle: Vec<u8>,
@@ -77,8 +81,34 @@ impl Kept {
         format!("{} for {}", self.record.update.subject, suture_text::page::listed(&ids, 2))
     }
 
-    fn names(&self) -> Vec<String> {
-        self.rule.get("names").and_then(|names| names.clone().try_into().ok()).unwrap_or_default()
+    fn audience(&self) -> Audience {
+        Audience::of(&self.rule)
+    }
+
+    fn with(&self, audience: &Audience) -> Self {
+        let mut kept = self.clone();
+        audience.write(&mut kept.rule);
+        kept
+    }
+
+    /// Splits it into the part that a word names and the rest. `pids` are the processes of the word's `scope`.
+    fn split(self, word: &str, scope: Option<&Scope>, pids: &[i32]) -> [Option<Self>; 2] {
+        let audience = self.audience();
+        let is_named = |pid: &i32| match scope {
+            Some(Scope::Daemons(_)) => audience.has_by_name(*pid),
+            _ => audience.has(*pid),
+        };
+        if self.record.update.is_called(word) || audience.names.contains(word) || pids.iter().any(is_named) {
+            return [Some(self), None];
+        }
+        let is_meant = |daemon: &Identity| {
+            daemon.unit.as_deref() == Some(word.trim_end_matches(".service"))
+                || pids.iter().any(|pid| daemon.has(&daemons::snapshot(*pid)))
+        };
+        match audience.split(is_meant) {
+            [meant, _] if meant.names.is_empty() => [None, Some(self)],
+            parts => parts.map(|part| (!part.names.is_empty()).then(|| self.with(&part))),
+        }
     }
 
     fn is_on_in(&self, pid: i32) -> bool {
@@ -103,15 +133,14 @@ impl Kept {
                     .examine(pid)
                     .is_ok_and(|process| process.old_code.iter().any(|(id, _)| self.deltas.contains(id)))
         };
-        let (status, names) = (self.status()?, self.names());
+        let (status, audience) = (self.status()?, self.audience());
         if status.probation == Probation::Failed {
             return Ok(Some(format!(
                 "{}; after `suture fix --undo` it can be tried again",
                 status.why.unwrap_or_default()
             )));
         }
-        let own: Vec<_> =
-            status.processes.iter().filter(|process| names.contains(&software::name(process.pid))).collect();
+        let own: Vec<_> = status.processes.iter().filter(|process| audience.has(process.pid)).collect();
         if let Some(process) = own.iter().find(|process| {
             !process.is_on()
                 || process.why.is_some() && !is_excused(process.pid)
@@ -178,11 +207,15 @@ impl Keeper {
         self.covering(update).map(|kept| (kept.bundle.clone(), kept.record.fates.clone()))
     }
 
-    /// What has become of an update in these daemons, if the agent says that it is settled.
-    pub(super) fn in_force(&self, update: &Update, daemons: &[Daemon]) -> Option<Fates> {
-        let kept = self
-            .covering(update)
-            .filter(|kept| daemons.iter().all(|own| kept.names().contains(&own.name)))?;
+    /// What has become of an update in these processes, if the agent says that it is settled.
+    pub(super) fn in_force<'a>(
+        &self,
+        update: &Update,
+        pids: impl IntoIterator<Item = &'a i32>,
+    ) -> Option<Fates> {
+        let kept = self.covering(update)?;
+        let audience = kept.audience();
+        pids.into_iter().all(|pid| audience.has(*pid)).then_some(())?;
         Some(settled(
             kept.record.fates.clone(),
             kept.outcome(kept.record.unrelated_code.is_empty()).ok()?.as_deref(),
@@ -199,19 +232,20 @@ impl Keeper {
         mut self,
         name: &str,
         (bundle, probed): (&[u8], &Probed),
-        daemons: &[Daemon],
+        (daemons, only): (&[Daemon], &[Identity]),
         probation: Duration,
         voice: &dyn Voice,
     ) -> Result<Option<String>, Failure> {
-        let earlier =
-            self.patches.iter().position(|kept| kept.bundle == bundle).map(|at| self.patches.remove(at));
+        // An unfinished revert for one daemon leaves a rule before that of the others.
+        let earlier = self.patches.extract_if(.., |kept| kept.bundle == bundle).last();
         // Of two bundles with the same fixes, the agent takes the last by name.
         let file = earlier.as_ref().map_or_else(
             || format!("{}-{name}.bundle", jiff::Timestamp::now().as_second()),
             |kept| kept.file.clone(),
         );
-        let named = earlier.iter().flat_map(Kept::names).map(|name| Daemon { name, ..Daemon::default() });
-        let mut rule = rule(&file, &named.chain(daemons.iter().cloned()).collect::<Vec<_>>());
+        let mut rule = rule(&file, daemons);
+        let audience = Audience::new(daemons.iter().map(|own| own.name.clone()).collect(), only);
+        audience.union(&earlier.as_ref().map(Kept::audience).unwrap_or_default()).write(&mut rule);
         rule.insert("probation".to_owned(), format!("{}ms", probation.as_millis()).into());
         if !probed.0.is_empty() {
             write(&probe_file(&bundles().join(&file)), 0o644, serde_json::json!(probed).to_string())?;
@@ -232,23 +266,41 @@ impl Keeper {
             .and_then(|kept| wait(probation + PATIENCE, || kept.outcome(true)).unwrap_or_else(Some)))
     }
 
+    /// Reverts the patches that a word names, or all. Other daemons keep a patch that they share with the named one.
     pub(super) fn remove(
         mut self,
-        is_meant: &dyn Fn(&Update, &[String]) -> bool,
+        word: Option<&str>,
         is_dry: bool,
         voice: &dyn Voice,
     ) -> Result<Vec<String>, Failure> {
-        let is_meant = |kept: &Kept| is_meant(&kept.record.update, &kept.names());
-        let titles: Vec<_> = self.patches.iter().filter(|kept| is_meant(kept)).map(Kept::title).collect();
+        let scope = word.and_then(Scope::of_processes);
+        let named = scope.as_ref().map(Scope::processes).transpose()?.unwrap_or_default();
+        let (pids, mut gone) = (named.into_values().flatten().collect::<Vec<_>>(), Vec::new());
+        for kept in std::mem::take(&mut self.patches) {
+            let [meant, rest] = match word {
+                Some(word) => kept.split(word, scope.as_ref(), &pids),
+                None => [Some(kept), None],
+            };
+            gone.extend(meant);
+            self.patches.extend(rest);
+        }
+        let titles: Vec<_> = gone.iter().map(Kept::title).collect();
         if is_dry || titles.is_empty() {
             return Ok(titles);
         }
-        for kept in self.patches.iter_mut().filter(|kept| is_meant(kept)) {
+        let staying: BTreeSet<_> = self.patches.iter().map(|kept| kept.file.clone()).collect();
+        for kept in &mut gone {
             kept.rule.insert("state".to_owned(), "removed".into());
+            if !staying.contains(&kept.file) {
+                kept.rule.remove("only");
+            }
         }
+        // The agent follows the first rule that matches.
+        self.patches.splice(..0, gone.iter().cloned());
         self.store(voice)?;
-        let gone: Vec<_> = self.patches.extract_if(.., |kept| is_meant(kept)).collect();
+        self.patches.drain(..gone.len());
         for kept in &gone {
+            let (audience, is_shared) = (kept.audience(), staying.contains(&kept.file));
             let is_out = || {
                 let status = Some(kept.status()?)
                     .filter(|own| own.wanted == Some(Wanted::Removed))
@@ -257,6 +309,7 @@ impl Keeper {
                 let mut all = suture_os::process::all()
                     .unwrap_or_default()
                     .into_iter()
+                    .filter(|pid| !is_shared || audience.has(*pid))
                     .flat_map(|pid| suture_host::engine::engine().examine(pid));
                 let Some(left) = all.find(|own| {
                     own.patches
@@ -273,10 +326,13 @@ impl Keeper {
                     .why(&why)
                     .help("the agent keeps trying; run this again")
             })?;
-            suture_node::retry(&state(), &kept.file)?;
+            if !is_shared {
+                suture_node::retry(&state(), &kept.file)?;
+            }
         }
         self.store(voice)?;
-        for file in gone.iter().map(|kept| bundles().join(&kept.file)) {
+        let files: BTreeSet<_> = gone.into_iter().map(|kept| kept.file).collect();
+        for file in files.difference(&staying).map(|file| bundles().join(file)) {
             // Only a bundle that was rehearsed has one.
             let _ = fs::remove_file(probe_file(&file));
             fs::remove_file(&file).map_err(|error| files::unwritable(&file, &error))?;
@@ -295,7 +351,8 @@ impl Keeper {
         );
         close(&bundles())?;
         write(&path("agent.toml"), 0o644, head + &rules)?;
-        if suture_node::status(&state()).is_err() {
+        // The agent of an earlier release may not know all keys.
+        if suture_node::status(&state()).is_err() || state().has_other_program() {
             FIX.start()?;
             FIX.caveat().inspect(|caveat| voice.note(caveat));
         }

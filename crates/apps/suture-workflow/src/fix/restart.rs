@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use suture_fleet_api::scan::ScanVerdict;
-use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_host::engine::update::units;
-use suture_host::software::Running;
+use suture_host::software::{self, Running};
+use suture_host::{Failure, processes};
 use suture_proposal::daemons::{rule, update_key};
 use suture_proposal::restart::{Constraints, ECOSYSTEMS, Planner, daemon};
 use suture_proposal::update::{Fate, Fates, Update};
@@ -184,17 +184,18 @@ impl Request<'_> {
             update_key(command),
             ("probation".to_owned(), format!("{}ms", self.probation.as_millis()).into()),
         ]);
-        let is_alike = |other: &&Running| {
-            other.pids != running.pids
-                && other.service.name == running.service.name
-                && update.concerns(&other.service)
+        // The rule chooses by name, so it also reaches the processes outside the scope.
+        let alike = || {
+            let named = daemons::by_name(&processes::all().ok()?).remove(&running.service.name)?;
+            let others: Vec<_> = named.into_iter().filter(|pid| !running.pids.contains(pid)).collect();
+            software::services(&others).into_iter().find(|other| update.concerns(&other.service))
         };
         if command.is_none() {
             rule.remove("names");
             let units = units(&running.pids)
                 .map_err(|why| format!("{why}; say how it restarts, with --restart-with COMMAND"))?;
             rule.insert("units".to_owned(), units.into());
-        } else if let Some(other) = all.iter().find(is_alike) {
+        } else if let Some(other) = alike() {
             return Err(format!(
                 "process {} has the same name and some of its files; give each a systemd unit",
                 other.pids[0]

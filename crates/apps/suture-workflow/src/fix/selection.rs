@@ -1,8 +1,9 @@
 //! Finds the processes that the word after `suture fix` means.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use suture_agent::Identity;
 use suture_fleet_api::software::{LoadedFile, Service};
 use suture_host::Failure;
 use suture_host::processes::{self, Selection};
@@ -12,10 +13,10 @@ use crate::machine::{daemons, scripts};
 
 /// What a word means.
 pub(super) enum Scope {
-    /// All processes with these names, or all. The agent knows processes by their names.
+    /// All processes with these names, or all.
     Processes(BTreeSet<String>),
-    /// A daemon whose process has another name, such as one in a JVM, with all its libraries.
-    Daemon(String),
+    /// The daemons that a pid, a unit or a main class names, and no other processes with their names.
+    Daemons(Vec<Identity>),
     /// One package, module, crate or jar, wherever it runs.
     Component(String),
     /// One vulnerability, by any of its ids.
@@ -25,36 +26,78 @@ pub(super) enum Scope {
 impl Scope {
     /// Also returns the services that a patch for this scope could reach.
     pub(super) fn of(word: Option<&str>) -> Result<(Self, Vec<Running>), Failure> {
-        let names = word.map(names).unwrap_or_default();
-        let word = word.filter(|_| names.is_empty());
-        let processes = Self::Processes(names);
-        let running = processes.running()?;
-        let scope = match word {
-            None => processes,
-            Some(word) if running.iter().any(|found| found.service.is_called(word)) => {
-                Self::Daemon(word.to_owned())
+        let with_services = |scope: Self| scope.running().map(|running| (scope, running));
+        if let Some(scope) = word.and_then(Self::of_processes) {
+            return with_services(scope);
+        }
+        let (all, running) = with_services(Self::Processes(BTreeSet::new()))?;
+        let Some(word) = word else { return Ok((all, running)) };
+        let called =
+            running.iter().filter(|found| found.service.is_called(word)).flat_map(|found| &found.pids);
+        if let Some(scope) = Self::of_daemons(called.copied().map(daemons::identity)) {
+            with_services(scope)
+        } else if running.iter().any(|found| found.service.has(word)) {
+            Ok((Self::Component(word.to_owned()), running))
+        } else if word.contains('-') {
+            Ok((Self::Vulnerability(word.to_owned()), running))
+        } else {
+            Err(unknown(word))
+        }
+    }
+
+    /// The scope of the name, the pid or the unit of running processes.
+    pub(super) fn of_processes(word: &str) -> Option<Self> {
+        let found = daemons::by_name(&chosen(word));
+        let pid = word.parse().ok().filter(|pid| found.values().flatten().any(|own| own == pid));
+        if let Some(pid) = pid {
+            Self::of_daemons([daemons::identity(pid)])
+        } else if processes::chosen(&Selection { names: vec![word.to_owned()], ..Selection::default() })
+            .is_ok()
+        {
+            (!found.is_empty()).then(|| Self::Processes(found.into_keys().collect()))
+        } else {
+            let unit = Some(word.trim_end_matches(".service").to_owned());
+            Self::of_daemons(found.into_keys().map(|name| Identity {
+                name,
+                unit: unit.clone(),
+                ..Identity::default()
+            }))
+        }
+    }
+
+    fn of_daemons(all: impl IntoIterator<Item = Identity>) -> Option<Self> {
+        let all = BTreeSet::from_iter(all);
+        (!all.is_empty()).then(|| Self::Daemons(all.into_iter().collect()))
+    }
+
+    /// The daemons to which it limits the names of its processes.
+    pub(super) fn only(&self) -> &[Identity] {
+        if let Self::Daemons(only) = self { only } else { &[] }
+    }
+
+    /// The processes that a patch could reach now, by name.
+    pub(super) fn processes(&self) -> Result<BTreeMap<String, Vec<i32>>, Failure> {
+        let mut all = daemons::by_name(&processes::all()?);
+        match self {
+            Self::Processes(names) => all.retain(|name, _| names.is_empty() || names.contains(name)),
+            Self::Daemons(only) => {
+                all.retain(|name, _| only.iter().any(|daemon| daemon.name == *name));
+                for pids in all.values_mut() {
+                    pids.retain(|pid| Identity::admit(only, &daemons::snapshot(*pid)));
+                }
             }
-            Some(word) if running.iter().any(|found| found.service.has(word)) => {
-                Self::Component(word.to_owned())
-            }
-            Some(word) if word.contains('-') => Self::Vulnerability(word.to_owned()),
-            Some(word) => return Err(unknown(word)),
-        };
-        Ok((scope, running))
+            Self::Component(_) | Self::Vulnerability(_) => {}
+        }
+        Ok(all)
     }
 
     /// Those services, as they are now.
     pub(super) fn running(&self) -> Result<Vec<Running>, Failure> {
-        let mut all = daemons::by_name(&processes::all()?);
-        if let Self::Processes(names) = self {
-            all.retain(|name, _| names.is_empty() || names.contains(name));
-        }
-        Ok(software::services(&all.into_values().flatten().collect::<Vec<_>>()))
+        Ok(software::services(&self.processes()?.into_values().flatten().collect::<Vec<_>>()))
     }
 
     pub(super) fn includes(&self, service: &Service) -> bool {
         match self {
-            Self::Daemon(word) => service.is_called(word),
             // Anything that could not be identified may be that component too.
             Self::Component(word) => {
                 let is_identified = |file: &LoadedFile| file.gaps.is_empty();
@@ -63,7 +106,7 @@ impl Scope {
                     || !service.gaps.is_empty()
                     || !service.files.iter().all(is_identified)
             }
-            Self::Processes(_) | Self::Vulnerability(_) => true,
+            Self::Processes(_) | Self::Daemons(_) | Self::Vulnerability(_) => true,
         }
     }
 }
@@ -83,10 +126,6 @@ pub(super) fn chosen(word: &str) -> Vec<i32> {
         Selection { units: own, ..none() },
     ];
     ways.iter().flat_map(processes::chosen).flatten().collect()
-}
-
-pub(super) fn names(word: &str) -> BTreeSet<String> {
-    daemons::by_name(&chosen(word)).into_keys().collect()
 }
 
 /// Waits for services that are starting.

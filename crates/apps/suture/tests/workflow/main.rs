@@ -46,6 +46,7 @@ scenarios! {
     fix_go_tests
     fix_jar_one_by_one
     fix_jar_dependency
+    fix_one_daemon
     fix_outside_the_jar
     fix_packaged_jar
     identify_contents

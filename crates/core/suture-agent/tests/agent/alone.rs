@@ -75,6 +75,7 @@ impl Simulation {
             builds: vec![OLD.to_owned()],
             patches: Vec::new(),
             old_code: Vec::new(),
+            main: String::new(),
             user: 0,
             origin: suture_agent::Origin::default(),
         };
@@ -420,6 +421,7 @@ fn patches_applied_by_others_are_kept() {
         builds: vec![OLD.to_owned()],
         patches: vec![("by-hand".to_owned(), PatchState::On)],
         old_code: Vec::new(),
+        main: String::new(),
         user: 0,
         origin: suture_agent::Origin::default(),
     };

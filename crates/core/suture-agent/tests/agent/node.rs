@@ -168,6 +168,7 @@ impl Node {
             builds,
             patches: Vec::new(),
             old_code: Vec::new(),
+            main: String::new(),
             user: 0,
             origin: suture_agent::Origin::default(),
         };

@@ -36,6 +36,7 @@ fn release(pid: i32, state: Protection) -> Inspected {
         builds,
         patches: Vec::new(),
         old_code: Vec::new(),
+        main: String::new(),
         user: 0,
         origin: Origin::default(),
     };

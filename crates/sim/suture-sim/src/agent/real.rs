@@ -85,6 +85,7 @@ fn processes(host: &Host) -> Vec<Process> {
         builds,
         patches,
         old_code: Vec::new(),
+        main: String::new(),
         user: 0,
         origin: suture_agent::Origin::default(),
     };

@@ -43,6 +43,7 @@ impl Program {
             builds: vec![self.release.build_id()],
             patches: self.patches.iter().map(|&(fix, is_on)| (fix.name().to_owned(), state(is_on))).collect(),
             old_code: Vec::new(),
+            main: String::new(),
             user: 0,
             origin: Origin::default(),
         }

@@ -192,6 +192,7 @@ impl Machine {
             builds,
             patches: Vec::new(),
             old_code: Vec::new(),
+            main: String::new(),
             user: 0,
             origin: Origin::default(),
         })

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use suture_builder::Contents;
-use suture_jvm::Window;
+use suture_jvm::{Jvm, Window};
 use suture_os::process::{self, Stat};
 use suture_process::TargetProcess;
 
@@ -32,6 +32,19 @@ pub(super) enum Script {
 /// Whether the program of a process is an interpreter.
 pub fn runs_script(pid: i32) -> bool {
     interpreter(pid).is_some()
+}
+
+/// What a process runs: the main class or jar of a JVM, the script of an interpreter, or else its `program`.
+/// Empty if its arguments don't tell.
+pub fn main_of(pid: i32, program: &str) -> String {
+    if program.ends_with("/java") {
+        return Jvm::of(pid).map(|jvm| jvm.main()).unwrap_or_default();
+    }
+    match interpreter(pid).map(|name| of_arguments(name, &text(pid, "cmdline"))) {
+        Some(Script::File(script)) => script,
+        Some(Script::Other | Script::Input) => String::new(),
+        None => program.to_owned(),
+    }
 }
 
 pub(super) fn is_application_server(file: &str) -> bool {

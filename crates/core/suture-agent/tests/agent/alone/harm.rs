@@ -44,6 +44,7 @@ impl Simulation {
             builds,
             patches: Vec::new(),
             old_code: Vec::new(),
+            main: String::new(),
             user,
             origin,
         };
