@@ -84,8 +84,8 @@ pub struct LastingWait {
     pub why: String,
     /// The replaced functions whose other version it must not meet, as far as they are known.
     pub partners: BTreeSet<String>,
-    /// Whether it calls each of them directly.
-    pub calls_partners: bool,
+    /// The functions that its frames would have to keep in their version to need no wait. Empty if that can't help.
+    pub callees: BTreeSet<String>,
 }
 
 impl Report {

@@ -114,7 +114,7 @@ impl<'p, 'd> Changes<'p, 'd> {
         let mut functions = old_code.functions.clone();
         functions.retain(|(_, code)| !is_explained(&refusals, &code.name));
         let edits = Edits::find(&pairs, &functions, start.hooks);
-        let Mixed { awaited, refusals: of_frames } = mixed::find(&edits);
+        let Mixed { awaited, refusals: of_frames } = parked::remaining_waits(&edits, start.hooks, options);
         let later = [
             new_state::compare(&edits, options),
             nil_fields::compare(&edits),

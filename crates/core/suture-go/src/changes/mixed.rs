@@ -33,7 +33,7 @@ pub(crate) struct Wait {
     pub(crate) why: String,
     /// Its offsets, or none for all of it.
     pub(crate) parts: Vec<Range<usize>>,
-    /// The replaced functions whose other version it must not meet.
+    /// The replaced functions whose other version it must not meet. An empty name stands for an unknown one.
     pub(crate) partners: BTreeSet<String>,
 }
 
@@ -135,7 +135,7 @@ impl Mixed {
     fn wait(&mut self, side: usize, function: Id, why: String, partner: Option<&str>) {
         let wait = self.awaited[side].entry(function).or_insert(Wait { why, ..Wait::default() });
         wait.parts.clear();
-        wait.partners.extend(partner.map(str::to_owned));
+        wait.partners.insert(partner.unwrap_or_default().to_owned());
     }
 
     /// No goroutine may have called the first function in one build, and call the second in the other.
@@ -220,7 +220,7 @@ fn between(body: &Body<'_>, starts: &[usize], ends: &[usize], heads: &BTreeSet<u
 }
 
 /// Some functions, and those whose direct calls lead to them.
-fn callers(
+pub(super) fn callers(
     analysis: &Analysis<'_, '_>,
     functions: impl IntoIterator<Item = Id>,
     depth: usize,
@@ -228,7 +228,7 @@ fn callers(
     reach(functions, depth, |id| analysis.users(id).filter(|user| analysis.is_function(*user)))
 }
 
-fn may_call_indirectly(analysis: &Analysis<'_, '_>, function: Id, callee: Id) -> bool {
+pub(super) fn may_call_indirectly(analysis: &Analysis<'_, '_>, function: Id, callee: Id) -> bool {
     let body = analysis.body(function);
     let is_value = |id: Id| {
         analysis.users(id).any(|user| {

@@ -6,9 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use suture_delta::go::OldCode;
 use suture_delta::report::{LastingWait, Parked};
+use suture_diff::Options;
 
 use super::edits::Edits;
-use super::mixed::Wait;
+use super::mixed::{self, Mixed, Wait, callers, may_call_indirectly};
+use super::old_code;
+use super::pairs::Pairs;
 use crate::analysis::{Analysis, reach};
 use crate::link_map::Id;
 use crate::names;
@@ -16,6 +19,8 @@ use crate::names;
 /// They may never return, but make no loop a serving one.
 const ENDLESS: [&str; 2] = ["runtime.block", "sync.(*WaitGroup).Wait"];
 
+/// Each function that keeps its old version makes all its callers changed ones.
+const CALLEES_MAX: usize = 8;
 const TLS: &str = "crypto/tls";
 /// How the names of its functions end that wait for a peer.
 const TLS_WAITS: [&str; 5] =
@@ -38,18 +43,62 @@ pub(super) fn find(
     }
     let mut seen = BTreeSet::new();
     for (analysis, all) in edits.sides.iter().zip(awaited) {
-        for (id, wait) in all.iter().filter(|(id, wait)| may_stay(analysis, **id, wait)) {
+        // A function may reach its partner through a value, which hides that it waits there.
+        let is_lasting = |(id, wait): &(&Id, &Wait)| {
+            let mut partners = wait.partners.iter().filter_map(|name| analysis.program.find(name, false));
+            may_stay(analysis, **id, wait)
+                || wait.parts.is_empty()
+                    && partners.any(|partner| may_stay(analysis, partner, &Wait::default()))
+        };
+        for (id, wait) in all.iter().filter(is_lasting) {
             let function = analysis.name(*id);
-            let is_called = |name: &str| analysis.targets(*id).any(|callee| analysis.name(callee) == name);
             found.waits.extend(seen.insert((function, &wait.partners)).then(|| LastingWait {
                 function: function.to_owned(),
                 why: wait.why.clone(),
                 partners: wait.partners.clone(),
-                calls_partners: wait.partners.iter().all(|name| is_called(name)),
+                callees: callees(analysis, *id, wait).unwrap_or_default(),
             }));
         }
     }
     found
+}
+
+/// The waits of a comparison with unredirected functions. A frame needs none only if all its ways to a partner keep
+/// their version, so the others remain as a comparison without that choice finds them.
+pub(super) fn remaining_waits(edits: &Edits<'_, '_>, hooks: [Option<Id>; 4], options: &Options) -> Mixed {
+    let mut all = mixed::find(edits);
+    if options.unredirected.is_empty() {
+        return all;
+    }
+    let plain = Options { unredirected: BTreeSet::new(), ..options.clone() };
+    let pairs = Pairs::find(edits.pairs.old, edits.pairs.new, &plain);
+    let edits = Edits::find(&pairs, &old_code::find(&pairs, &plain).functions, hooks);
+    let Mixed { awaited, refusals } = mixed::find(&edits);
+    for ((analysis, waits), kept) in edits.sides.iter().zip(awaited).zip(&mut all.awaited) {
+        for (id, wait) in waits {
+            if callees(analysis, id, &wait).is_none_or(|names| !names.is_subset(&options.unredirected)) {
+                kept.entry(id).and_modify(|known| known.merge(&wait)).or_insert(wait);
+            }
+        }
+    }
+    all.refusals.extend(refusals);
+    all
+}
+
+/// The partners of a wait, and each function through which its frame reaches them. `None` if a call may be indirect.
+fn callees(analysis: &Analysis<'_, '_>, function: Id, wait: &Wait) -> Option<BTreeSet<String>> {
+    let mut all = BTreeSet::new();
+    for name in &wait.partners {
+        let partner = analysis.program.find(name, false)?;
+        let above = callers(analysis, [partner], usize::MAX);
+        if !above.contains(&function) || may_call_indirectly(analysis, function, partner) {
+            return None;
+        }
+        all.extend(reach([function], usize::MAX, |id| analysis.targets(id).filter(|id| above.contains(id))));
+    }
+    all.remove(&function);
+    let is_few = all.len() <= CALLEES_MAX && all.iter().all(|id| analysis.program.symbol(*id).is_named);
+    is_few.then(|| all.into_iter().map(|id| analysis.name(id).to_owned()).collect())
 }
 
 /// Whether the awaited part of a function is in a serving loop, or waits for input.

@@ -107,22 +107,22 @@ impl Trials<'_> {
             return None;
         }
         let is_avoidable = |wait: &&LastingWait| {
-            wait.calls_partners
-                && !wait.partners.is_empty()
-                && !accepted.iter().any(|change| self.fixes.edits(*change, &wait.partners))
+            !wait.callees.is_empty()
+                && !accepted.iter().any(|change| self.fixes.edits(*change, &wait.callees))
         };
         let avoidable: Vec<_> = self.waits.found.iter().filter(is_avoidable).collect();
         self.fixes.retry(&avoidable.iter().copied().map(reason).collect());
         let trial = self.fixes.next_trial()?;
-        self.waits.unredirected = avoidable.iter().flat_map(|wait| wait.partners.clone()).collect();
+        self.waits.unredirected = avoidable.iter().flat_map(|wait| wait.callees.clone()).collect();
         Some(trial)
     }
 
     fn lasting_waits(&mut self, report: &Report) -> Vec<Complaint> {
         self.waits.found.extend_from_slice(&report.parked.waits);
         let complaint = |wait: &LastingWait| {
-            let is_changed = report.parked.old_code.contains_key(&wait.function);
-            let cause = wait.partners.first().filter(|_| !is_changed).unwrap_or(&wait.function);
+            let is_changed = report.changed.iter().any(|changed| changed.name == wait.function);
+            let cause =
+                wait.partners.iter().find(|name| !is_changed && !name.is_empty()).unwrap_or(&wait.function);
             Complaint::about(cause, reason(wait))
         };
         report.parked.waits.iter().map(complaint).collect()

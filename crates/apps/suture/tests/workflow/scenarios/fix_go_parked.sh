@@ -21,16 +21,19 @@ func count() { steps++ }
 func request(client int) bool { $4; n, _ := syscall.Read(client, make([]byte, 1)); return n > 0 }
 
 //go:noinline
-func Session(client int) { for more := true; more; { $3; more = request(client) } }
+func round(client int) bool { return request(client) }
+
+//go:noinline
+func Session(client int) { for more := true; more; { $3; more = round(client) } }
 
 //go:noinline
 func step(client int) bool { $6; n, _ := syscall.Read(client, make([]byte, 2)); return n > 0 }
 
 //go:noinline
-func round(client int) bool { return step(client) }
+func Work(client int) { Worker(client, step) }
 
 //go:noinline
-func Worker(client int) { for more := true; more; { $5; more = round(client) } }
+func Worker(client int, next func(int) bool) { for more := true; more; { $5; more = next(client) } }
 
 //go:noinline
 func Text() string { return "$2" }
@@ -44,7 +47,7 @@ located() {
 
 release v1.0.0 old '' 'arm()' '' 'count()'
 release v1.0.1 new '' 'arm()' '' 'count()'
-# One call moves into the direct caller, and another across a function that doesn't change.
+# One call moves across a function that doesn't change, and another across the call of a value.
 release v1.0.2 new 'arm()' '' '' 'count()'
 release v1.0.3 new 'arm()' '' 'count()' ''
 located 1 1.0.1 Text
@@ -63,7 +66,7 @@ import (
 func serve(client int) {
 	syscall.Write(client, []byte(answer.Text()+"\n"))
 	answer.Session(client)
-	answer.Worker(client)
+	answer.Work(client)
 	syscall.Close(client)
 }
 
