@@ -59,7 +59,7 @@ pub(crate) trait Registry: Identifier {
     ) {
     }
 
-    /// Whether the publisher of a component answers for everything else in its files.
+    /// Whether the publisher of a component answers for the gaps of its files, and for the jars in them.
     fn answers_for_file(&self, _component: &Component, _release: &str, _archives: &Archives) -> bool {
         false
     }

@@ -18,8 +18,9 @@ mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use suture_builder::identifiers::Crates;
 use suture_fleet_api::scan::{FileScan, Impact, Scan, Vulnerability};
-use suture_fleet_api::software::{Component, Gap, LoadedFile, Service};
+use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile, Service};
 use suture_proposal::advisories::Advisories;
 use suture_proposal::update::Update;
 
@@ -27,7 +28,7 @@ use self::feeds::Feeds;
 use self::report::Unchecked;
 use self::updates::Updates;
 use crate::Voice;
-use crate::ecosystems::debian::Archives;
+use crate::ecosystems::debian::{self, Archives};
 use crate::ecosystems::{self, Sources, registry};
 use crate::patches::Supply;
 
@@ -107,7 +108,9 @@ impl Scanner {
         for (service, file) in files() {
             subjects.entry(service.key_of(file)).or_insert_with(|| self.subject(file, &service.release));
         }
-        let components = subjects.values().flat_map(|subject| &subject.components).copied();
+        let components = subjects
+            .values()
+            .flat_map(|subject| subject.components.iter().copied().chain(&subject.file.built_using));
         let mut feeds = Feeds::read(components, supply, data, voice);
         let mut scan = Scan { sources: feeds.sources(), gaps: feeds.unreadable.clone(), ..Scan::default() };
         let (recipes, unusable) = crate::recipes::all(supply);
@@ -118,6 +121,17 @@ impl Scanner {
         let mut updates = Updates::default();
         for (key, Subject { file, release, components, mut gaps }) in subjects {
             let mut findings = Vec::new();
+            if !file.built_using.is_empty()
+                && scan.sources.iter().all(|source| source.ecosystem != "Debian" || source.count == 0)
+            {
+                let reason =
+                    "it has linked other packages statically, and there are no advisories for Debian";
+                gaps.insert(Gap::new(
+                    &file.path,
+                    reason,
+                    "let Suture download them, or add them to --advisories",
+                ));
+            }
             for component in components {
                 let Some(registry) = registry(component.ecosystem) else {
                     gaps.insert(Gap::new(
@@ -134,7 +148,8 @@ impl Scanner {
                     release,
                     voice,
                 };
-                let matches = registry.find_fixes(component, file, &mut sources);
+                let mut matches = registry.find_fixes(component, file, &mut sources);
+                debian::credit_backports(component, file, &sources, &mut matches);
                 if file.components.contains(component) {
                     updates.add(registry.subject(component, file), file, &matches);
                 }
@@ -201,7 +216,13 @@ impl Scanner {
                 .is_some_and(|known| known.answers_for_file(component, release, &self.archives))
         };
         if let Some(package) = file.components.iter().find(answers_for_file) {
-            return Subject { file, release, components: vec![package], gaps: BTreeSet::new() };
+            // The distribution doesn't rebuild a program for each fix of what it has linked statically.
+            let is_linked = |component: &&Component| {
+                matches!(component.ecosystem, Ecosystem::Go | Ecosystem::Cargo)
+                    && component.version != Crates::UNRECORDED
+            };
+            let components = [package].into_iter().chain(file.components.iter().filter(is_linked)).collect();
+            return Subject { file, release, components, gaps: BTreeSet::new() };
         }
         let mut gaps: BTreeSet<_> = file.gaps.iter().cloned().collect();
         let is_blank = |component: &Component| component.name.is_empty() || component.version.is_empty();

@@ -81,6 +81,9 @@ pub struct LoadedFile {
     /// The version of the source of its package, if that differs from the version of the package.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source_version: Option<String>,
+    /// The source packages of the Go or Rust toolchain and libraries that its package has linked statically.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub built_using: Vec<Component>,
 }
 
 /// Something that could not be checked for vulnerabilities.

@@ -10,7 +10,7 @@ use suture_builder::identifiers::Debian;
 use suture_builder::{Offers, Upgrade, is_rebuild};
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
-use suture_fleet_api::software::{Component, Gap, LoadedFile};
+use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile};
 use suture_host::Failure;
 use suture_host::pipeline::{PackageFix, Subject};
 use suture_proposal::advisories::Matches;
@@ -41,7 +41,7 @@ impl Registry for Debian {
         archives.look_up(packages.iter().map(|package| package.name.as_str()).collect());
     }
 
-    /// The distribution tracks what its packages contain, and fixes that without changing upstream's versions.
+    /// The distribution knows the source of its files, and of the jars in them.
     fn answers_for_file(&self, package: &Component, release: &str, archives: &Archives) -> bool {
         archives.listing(package, release).is_ok_and(|listing| listing.is_of_distribution)
     }
@@ -78,7 +78,17 @@ impl Registry for Debian {
             }
         }
         let finding = |(id, impact)| ComponentFinding { id, component: package.clone(), impact };
-        Matches { findings: impacts.into_iter().map(finding).collect(), ..matches }
+        matches.findings.extend(impacts.into_iter().map(finding));
+        for library in file.built_using.iter().filter(|_| is_of_distribution) {
+            // Only a rebuild of the package brings the fix of a library, and a waiting one is an update or a gap.
+            let ids = of_source(library, file, sources, &mut matches.gaps).into_keys();
+            matches.findings.extend(ids.map(|id| ComponentFinding {
+                id,
+                component: library.clone(),
+                impact: Impact::Deferred,
+            }));
+        }
+        matches
     }
 
     fn subject<'a>(&self, package: &'a Component, _file: &'a LoadedFile) -> &'a str {
@@ -116,15 +126,57 @@ fn advised(
     sources: &Sources<'_>,
     gaps: &mut Vec<Gap>,
 ) -> BTreeMap<String, Impact> {
+    let version = file.source_version.clone().unwrap_or_else(|| package.version.clone());
+    of_source(&Component { name: package.source.clone(), version, ..package.clone() }, file, sources, gaps)
+}
+
+fn of_source(
+    source: &Component,
+    file: &LoadedFile,
+    sources: &Sources<'_>,
+    gaps: &mut Vec<Gap>,
+) -> BTreeMap<String, Impact> {
     let Some((_, number)) = RELEASES.iter().find(|(codename, _)| *codename == sources.release) else {
         return BTreeMap::new();
     };
-    let version = file.source_version.clone().unwrap_or_else(|| package.version.clone());
-    let source = Component { name: package.source.clone(), version, ..package.clone() };
-    let mut matches = sources.advisories.matches(&format!("Debian:{number}"), &source, file);
+    let mut matches = sources.advisories.matches(&format!("Debian:{number}"), source, file);
     gaps.append(&mut matches.gaps);
     let of_release = |impact| if impact == Impact::Unfixed { Impact::Deferred } else { impact };
     matches.findings.into_iter().map(|finding| (finding.id, of_release(finding.impact))).collect()
+}
+
+/// Debian fixes a toolchain or a library without changing its upstream version, by which a linked `component` is judged.
+pub(crate) fn credit_backports(
+    component: &Component,
+    file: &LoadedFile,
+    sources: &Sources<'_>,
+    matches: &mut Matches,
+) {
+    for library in file.built_using.iter().filter(|_| component.ecosystem != Ecosystem::Debian) {
+        let [first, used] = ["0", &library.version].map(|version| {
+            of_source(
+                &Component { version: version.to_owned(), ..library.clone() },
+                file,
+                sources,
+                &mut Vec::new(),
+            )
+        });
+        let upstream = library.version.rsplit_once('-').map_or(&*library.version, |(upstream, _)| upstream);
+        let is_same = upstream
+            .rsplit(':')
+            .next()
+            .is_some_and(|number| number.starts_with(component.version.trim_start_matches('v')));
+        let is_fixed = |id: &String| is_same && first.contains_key(id) && !used.contains_key(id);
+        for finding in matches.findings.iter_mut().filter(|finding| is_fixed(&finding.id)) {
+            finding.impact =
+                Impact::NotAffected(format!("Debian has fixed it in {} {}", library.name, library.version));
+        }
+        for step in &mut matches.steps {
+            step.holes.retain(|id| !is_fixed(id));
+            step.fixes.retain(|id, _| !is_fixed(id));
+        }
+        matches.steps.retain(|step| !step.holes.is_empty());
+    }
 }
 
 /// An update that a running package lacks.

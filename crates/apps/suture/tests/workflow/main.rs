@@ -61,6 +61,7 @@ scenarios! {
     sandboxed_crate
     scan_debian
     scan_imports
+    scan_linked
     team_builder
     team_exposure
     team_jars

@@ -159,6 +159,7 @@ impl Identifier for Debian {
         let mismatch = match database.identify(&file.path, md5, *replaced) {
             Ownership::Unpackaged => return false,
             Ownership::Packaged { package, source_version, replaced_by } => {
+                file.built_using = database.built_using(&package);
                 file.components.insert(0, package);
                 (file.source_version, file.replaced_by) = (source_version, replaced_by);
                 None

@@ -58,6 +58,8 @@ struct Entry {
     uses: String,
     /// Its field `Provides`.
     provides: String,
+    /// The fields that name the source packages which it has linked statically.
+    built_using: String,
 }
 
 /// Where the content of a file comes from.
@@ -145,6 +147,26 @@ impl Database {
             }
         }
         files.into_iter().collect()
+    }
+
+    /// The sources of Go and Rust that an installed package has linked statically. An earlier version's are not known.
+    pub(in crate::package) fn built_using(&self, package: &Component) -> Vec<Component> {
+        let is_it = |entry: &&Entry| {
+            (&entry.package.name, &entry.package.binary_version) == (&package.name, &package.version)
+        };
+        let items = self.index().packages.iter().filter(is_it).flat_map(|entry| entry.built_using.split(','));
+        let source = |item: &str| {
+            let (name, version) = item.trim().strip_suffix(')')?.split_once(" (= ")?;
+            let is_linked = ["golang", "rust"].iter().any(|start| name.starts_with(start));
+            let [source, name, version] = [name, name, version].map(str::to_owned);
+            (is_linked && control::is_name(&name) && control::is_version(&version)).then_some(Component {
+                ecosystem: Ecosystem::Debian,
+                name,
+                version,
+                source,
+            })
+        };
+        Vec::from_iter(items.filter_map(source).collect::<BTreeSet<_>>())
     }
 
     /// The installed units of a source package.
@@ -252,6 +274,9 @@ impl Entry {
                 .map(|name| field(name).unwrap_or_default())
                 .join(","),
             provides: field("Provides").unwrap_or_default().to_owned(),
+            built_using: ["Built-Using", "Static-Built-Using", "X-Cargo-Built-Using"]
+                .map(|name| field(name).unwrap_or_default())
+                .join(","),
             conffiles: conffiles.map(|(path, digest)| (path.to_owned(), digest.to_owned())).collect(),
         })
     }
