@@ -78,6 +78,20 @@ impl<'d> Build<'d> {
         let sections_table = header.sections(ENDIAN, data)?;
         let mut sections = Vec::with_capacity(sections_table.len());
         for (index, raw) in sections_table.enumerate() {
+            // The first header means nothing. Some versions of patchelf overwrite it with a program header.
+            if index.0 == 0 {
+                sections.push(Section {
+                    name: "",
+                    index: 0,
+                    address: 0,
+                    size: 0,
+                    flags: 0,
+                    kind: 0,
+                    align: 0,
+                    data: &[],
+                });
+                continue;
+            }
             sections.push(section(index.0 as u32, raw, sections_table.section_name(ENDIAN, raw)?, data)?);
         }
         let segments: Vec<Segment> =
@@ -286,7 +300,7 @@ impl<'d> Build<'d> {
         table: &object::read::elf::SectionTable<'d, Header>,
         data: &'d [u8],
     ) -> Result<(), ElfError> {
-        for raw in table.iter() {
+        for raw in table.iter().skip(1) {
             let Some((entries, symbols)) = raw.rela(ENDIAN, data)? else { continue };
             let total = entries.len() + self.relocations.len() + self.dynamic_relocations.len();
             if total > RELOCATIONS_MAX {
