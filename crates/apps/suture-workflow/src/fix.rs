@@ -13,11 +13,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 use suture_fleet_api::scan::ScanVerdict;
-use suture_fleet_api::software::{Gap, Service};
+use suture_fleet_api::software::Gap;
 use suture_host::Failure;
 use suture_host::listing::fixes::{self, Fix};
 use suture_host::software::{self, Running};
 use suture_host::trust::trust_dir;
+use suture_proposal::restart::Rebuild;
 use suture_proposal::update::{Fate, Fates, Target, Update, merge};
 use suture_proposal::upstream::UpstreamTests;
 use suture_proposal::{Authorship, marks};
@@ -81,6 +82,8 @@ pub struct Survey {
     patched: BTreeSet<(String, String)>,
     #[serde(skip)]
     advisories: Advisories,
+    #[serde(skip)]
+    rebuilds: BTreeMap<String, Rebuild>,
     #[serde(skip)]
     running: Vec<Running>,
     #[serde(skip)]
@@ -162,28 +165,30 @@ pub fn bundle_directories() -> [PathBuf; 2] {
 /// The verdicts of `suture fix` for these processes, by the package lists and advisories that are here.
 pub fn verdicts(pids: &[i32], fixes: &[Fix], supply: &Supply, voice: &dyn Voice) -> Report {
     let mut running = software::services(&daemons::by_name(pids).into_values().flatten().collect::<Vec<_>>());
-    let scan = |services: &[&_]| Scanner::default().scan(services, supply, Data::Cached, voice);
-    judge(running.iter_mut(), fixes, scan).0
+    judge(running.iter_mut(), fixes, (&mut Scanner::default(), supply, Data::Cached), voice).0
 }
 
 fn judge<'a>(
     running: impl Iterator<Item = &'a mut Running>,
     fixes: &[Fix],
-    scan: impl FnOnce(&[&Service]) -> Scanned,
+    (search, supply, data): (&mut Scanner, &Supply, Data),
+    voice: &dyn Voice,
 ) -> (Report, Scanned) {
     let (mut chosen, mut proofs) = (Vec::new(), Proofs::read());
     for running in running {
         fixes::add_raised(fixes, running);
         chosen.push(&*running);
     }
-    let mut scanned = scan(&chosen.iter().map(|running| &running.service).collect::<Vec<_>>());
+    search.read_from(&chosen);
+    let mut scanned =
+        search.scan(&chosen.iter().map(|running| &running.service).collect::<Vec<_>>(), supply, data, voice);
     for record in fixes.iter().filter_map(|fix| fix.record.as_ref()) {
         proofs.add(&record.update, &record.fates);
     }
     for running in &chosen {
         proofs.apply(&mut scanned.scan, &running.service);
     }
-    (Report::of(&scanned.scan, &chosen, fixes), scanned)
+    (Report { versions: scanned.versions.clone(), ..Report::of(&scanned.scan, &chosen, fixes) }, scanned)
 }
 
 impl Survey {
@@ -200,8 +205,14 @@ impl Survey {
     fn look(&mut self, supply: &Supply, data: Data, voice: &dyn Voice) -> Result<Vec<Update>, Failure> {
         let fixes = fixes::read(&[], &bundle_directories(), None)?;
         let chosen = self.running.iter_mut().filter(|running| self.scope.includes(&running.service));
-        let (mut report, Scanned { mut updates, advisories, .. }) =
-            judge(chosen, &fixes, |services| self.scanner.scan(services, supply, data, voice));
+        let (mut report, Scanned { mut updates, advisories, rebuilds, .. }) =
+            judge(chosen, &fixes, (&mut self.scanner, supply, data), voice);
+        self.rebuilds = rebuilds;
+        for row in report.verdicts.iter().filter(|row| row.doubt.is_some()) {
+            if let Some(rebuild) = self.rebuilds.get_mut(&row.build) {
+                rebuild.obstacle.get_or_insert_with(|| "only some of its packages were rebuilt".to_owned());
+            }
+        }
         self.offered.clone_from(&updates);
         self.patched = report
             .verdicts
@@ -259,6 +270,7 @@ impl Request<'_> {
             offered,
             patched,
             advisories,
+            rebuilds: BTreeMap::new(),
             running,
             scope,
             scanner,

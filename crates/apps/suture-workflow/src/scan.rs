@@ -15,18 +15,24 @@ pub mod report;
 #[cfg(test)]
 mod tests;
 mod updates;
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use suture_builder::identifiers::Crates;
 use suture_fleet_api::scan::{FileScan, Impact, Scan, Vulnerability};
 use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile, Service};
+use suture_host::software::Running;
 use suture_proposal::advisories::Advisories;
+use suture_proposal::restart::Rebuild;
 use suture_proposal::update::Update;
 
 use self::feeds::Feeds;
 use self::report::Unchecked;
 use self::updates::Updates;
+use self::versions::Checkout;
+pub use self::versions::FoundVersion;
 use crate::Voice;
 use crate::ecosystems::debian::{self, Archives};
 use crate::ecosystems::{self, Sources, registry};
@@ -43,6 +49,8 @@ pub(crate) enum Data {
 #[derive(Default)]
 pub(crate) struct Scanner {
     archives: Archives,
+    /// The programs of this machine's processes, by their build-ids.
+    programs: BTreeMap<String, Vec<PathBuf>>,
 }
 
 /// The result of a scan.
@@ -52,12 +60,14 @@ pub(crate) struct Scanned {
     pub(crate) updates: Vec<Update>,
     /// All that name a running component, in any version.
     pub(crate) advisories: Advisories,
+    /// The versions that Go programs from checkouts were found to have, and those programs by their build-ids.
+    pub(crate) versions: BTreeSet<FoundVersion>,
+    pub(crate) rebuilds: BTreeMap<String, Rebuild>,
 }
 
 /// A file, with the parts of it that have to be judged.
 struct Subject<'a> {
     file: &'a LoadedFile,
-    release: &'a str,
     components: Vec<&'a Component>,
     gaps: BTreeSet<Gap>,
 }
@@ -87,6 +97,16 @@ pub(crate) fn introduced(
 }
 
 impl Scanner {
+    /// Lets the next scans read the programs of these processes.
+    pub(crate) fn read_from(&mut self, running: &[&Running]) {
+        self.programs.clear();
+        for Running { service, pids, .. } in running {
+            let known =
+                self.programs.entry(service.files.first().map(|file| file.build.clone()).unwrap_or_default());
+            known.or_default().extend(pids.iter().map(|pid| PathBuf::from(format!("/proc/{pid}/exe"))));
+        }
+    }
+
     pub(crate) fn scan(
         &mut self,
         services: &[&Service],
@@ -104,22 +124,29 @@ impl Scanner {
                 registry.look_up(&running, &mut self.archives, data == Data::Refreshed, voice);
             }
         }
-        let mut subjects = BTreeMap::new();
+        let mut checkouts = BTreeMap::new();
         for (service, file) in files() {
-            subjects.entry(service.key_of(file)).or_insert_with(|| self.subject(file, &service.release));
+            let running = self.programs.get(&file.build).map_or(&[][..], Vec::as_slice);
+            checkouts.entry(service.key_of(file)).or_insert_with(|| {
+                (file, &*service.release, Checkout::of(file, running, supply, data, voice))
+            });
         }
-        let components = subjects
-            .values()
-            .flat_map(|subject| subject.components.iter().copied().chain(&subject.file.built_using));
-        let mut feeds = Feeds::read(components, supply, data, voice);
+        let found: Vec<_> = checkouts.values().flat_map(|(.., checkout)| checkout.components()).collect();
+        let components = checkouts.values().flat_map(|(file, release, _)| {
+            self.subject(file, release).components.into_iter().chain(&file.built_using)
+        });
+        let mut feeds = Feeds::read(components.chain(&found), supply, data, voice);
         let mut scan = Scan { sources: feeds.sources(), gaps: feeds.unreadable.clone(), ..Scan::default() };
         let (recipes, unusable) = crate::recipes::all(supply);
         for recipe in recipes {
             feeds.advisories.add_recipe(recipe);
         }
         scan.gaps.extend(unusable);
-        let mut updates = Updates::default();
-        for (key, Subject { file, release, components, mut gaps }) in subjects {
+        let (mut updates, mut versions, mut rebuilds) =
+            (Updates::default(), BTreeSet::new(), BTreeMap::new());
+        for (key, (file, release, checkout)) in checkouts {
+            let (rebuild, found) = checkout.complete(file, &feeds.advisories);
+            let Subject { file, components, mut gaps } = self.subject(&rebuild.file, release);
             let mut findings = Vec::new();
             if !file.built_using.is_empty()
                 && scan.sources.iter().all(|source| source.ecosystem != "Debian" || source.count == 0)
@@ -157,12 +184,16 @@ impl Scanner {
                 findings.extend(matches.findings);
             }
             scan.files.insert(key, FileScan { findings, gaps });
+            if !found.is_empty() || rebuild.obstacle.is_some() {
+                rebuilds.insert(rebuild.file.build.clone(), rebuild);
+            }
+            versions.extend(found);
         }
         let advisories = feeds.advisories;
         let ids: BTreeSet<_> =
             scan.files.values().flat_map(|file| &file.findings).map(|finding| &finding.id).collect();
         scan.vulnerabilities = ids.into_iter().map(|id| (id.clone(), advisories.vulnerability(id))).collect();
-        Scanned { scan, updates: updates.finish(&advisories), advisories }
+        Scanned { scan, updates: updates.finish(&advisories), advisories, versions, rebuilds }
     }
 
     /// Checks for a reviewer that each step leads forward, and that a package's update has the `claimed` fixes.
@@ -210,7 +241,7 @@ impl Scanner {
         Ok(())
     }
 
-    fn subject<'a>(&self, file: &'a LoadedFile, release: &'a str) -> Subject<'a> {
+    fn subject<'a>(&self, file: &'a LoadedFile, release: &str) -> Subject<'a> {
         let answers_for_file = |component: &&Component| {
             registry(component.ecosystem)
                 .is_some_and(|known| known.answers_for_file(component, release, &self.archives))
@@ -222,7 +253,7 @@ impl Scanner {
                     && component.version != Crates::UNRECORDED
             };
             let components = [package].into_iter().chain(file.components.iter().filter(is_linked)).collect();
-            return Subject { file, release, components, gaps: BTreeSet::new() };
+            return Subject { file, components, gaps: BTreeSet::new() };
         }
         let mut gaps: BTreeSet<_> = file.gaps.iter().cloned().collect();
         let is_blank = |component: &Component| component.name.is_empty() || component.version.is_empty();
@@ -234,6 +265,6 @@ impl Scanner {
             file.components.iter().all(|known| Advisories::key(&known.name) != Advisories::key(&raised.name))
         };
         let components = file.components.iter().chain(file.raised.iter().filter(is_added)).collect();
-        Subject { file, release, components, gaps }
+        Subject { file, components, gaps }
     }
 }

@@ -44,7 +44,7 @@ pub(crate) fn subtract(
     placed: &FxHashMap<Id, u32>,
     options: &Options,
 ) {
-    let (old, new) = (changes.pairs.old, changes.pairs.new);
+    let (old, new) = (changes.process, changes.pairs.new);
     let stack = Stack::new(new, full, placed, &options.below);
     changes.refusals = suture_diff::base_patches::undone(full, stack.below);
     changes.refusals.extend(stack.changed_layouts());

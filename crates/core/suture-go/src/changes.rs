@@ -42,10 +42,16 @@ pub(crate) use stacked::Running;
 pub(crate) use start::NewError;
 pub(crate) use types::Revived;
 
-const RESTART: &str = "restart with the new build";
+pub(crate) const RESTART: &str = "restart with the new build";
 
 pub(crate) struct Changes<'p, 'd> {
     pub(crate) pairs: Pairs<'p, 'd>,
+    /// The old build as the process has it: the old side of the pairs, or the shipped program that this is a twin of.
+    pub(crate) process: &'p Program<'p, 'd>,
+    /// The addresses of the variables and types of the new build that only the shipped program has.
+    pub(crate) found: FxHashMap<Id, u64>,
+    /// The place of the goroutine in the thread-local storage of the process, if the new build has another.
+    pub(crate) thread_offset: Option<[u8; 4]>,
     /// The functions whose old entries will lead to new code: old, new, and whether only their references differ.
     pub(crate) replaced: Vec<(Id, Id, bool)>,
     /// The variables that get their new initial values, old and new.
@@ -94,7 +100,14 @@ pub(crate) struct Base {
 impl<'p, 'd> Changes<'p, 'd> {
     /// Whether the process has a symbol of the new build.
     pub(crate) fn is_there(&self, id: Id) -> bool {
-        self.pairs.old_of(id).is_some() || self.base.provided.contains_key(&id)
+        self.address(id).is_some() || self.base.provided.contains_key(&id)
+    }
+
+    /// Its name and its address in the old build of the process.
+    pub(crate) fn address(&self, id: Id) -> Option<(&'d str, u64)> {
+        let paired = self.pairs.old_of(id).map(|own| self.process.symbol(own)).filter(|own| own.address != 0);
+        let found = || Some((self.pairs.new.symbol(id).name, *self.found.get(&id)?));
+        paired.map(|own| (own.name, own.address)).or_else(found)
     }
 
     pub(crate) fn find(old: &'p Program<'p, 'd>, new: &'p Program<'p, 'd>, options: &Options) -> Self {
@@ -142,6 +155,9 @@ impl<'p, 'd> Changes<'p, 'd> {
                 .concat();
         let mut changes = Self {
             pairs,
+            process: old,
+            found: FxHashMap::default(),
+            thread_offset: None,
             replaced,
             overwritten: variables.overwritten,
             revived: types.revived,

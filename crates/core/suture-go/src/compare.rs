@@ -12,9 +12,14 @@ use suture_elf::runtime::{GoBuildInfo, Runtime};
 
 use crate::changes::Changes;
 use crate::describe::describe;
+use crate::error::GoError;
 use crate::link_map::SECTION;
 use crate::program::{Program, refusal};
+use crate::shipped::{Shipped, twin_in};
 use crate::{base_patches, emit};
+
+const WITH_BUILD: &str =
+    "make the delta with `suture build`; with --keep it also writes two builds for `suture diff`";
 
 /// A build, and the file that it was read from.
 #[derive(Debug, Clone, Copy)]
@@ -69,18 +74,27 @@ pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options, jo
     let (mut report, mut parked) = (Report::default(), Parked::default());
     let options = &suture_diff::base_patches::inherit(options);
     let builds = [build_ref(old, &options.names.0), build_ref(new, &options.names.1)];
-    let made = match programs(old, new, options, join) {
-        Ok([before, after]) => {
-            let (graph, changes) = both(
+    let twin = twin_in(old.build).map(|file| (Build::parse(file), file));
+    let compared = match &twin {
+        Some((Ok(build), file)) => GoBuild { build, file },
+        _ => old,
+    };
+    let made = programs([old, compared, new], options, join).map_err(|refusal| vec![*refusal]).and_then(
+        |[before, after]| {
+            let shipped = twin.as_ref().map(|_| Shipped::read(&before, old.build)).transpose();
+            let shipped = shipped.map_err(|error| vec![unreadable("the old build", &error)])?;
+            let (graph, mut changes) = both(
                 join,
-                || CallGraph::new(old.build, suture_diff::calls::scan),
+                || CallGraph::new(compared.build, suture_diff::calls::scan),
                 || Changes::find(&before, &after, options),
             );
             parked.clone_from(&changes.parked);
-            delta(changes, &graph, &builds, options, &mut report)
-        }
-        Err(refusal) => Err(vec![*refusal]),
-    };
+            if let Some(shipped) = &shipped {
+                shipped.adopt(&mut changes);
+            }
+            delta(changes, shipped.as_ref(), &graph, &builds, options, &mut report)
+        },
+    );
     let mut delta = made.map_err(|refusals| report.refusals = refusals).ok();
     (report.verdict, report.reasons) = classify(&report);
     if let Some(delta) = &mut delta {
@@ -90,14 +104,16 @@ pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options, jo
     Comparison { report: Report { parked, ..report }, delta }
 }
 
+fn unreadable(subject: &str, error: &GoError) -> Refusal {
+    refusal("", RefusalCode::InconsistentBuild, &format!("{subject} can't be read: {error}"), WITH_BUILD)
+}
+
+/// `old` is the build that `runs`, or its twin.
 fn programs<'b, 'd>(
-    old: GoBuild<'b, 'd>,
-    new: GoBuild<'b, 'd>,
+    [runs, old, new]: [GoBuild<'b, 'd>; 3],
     options: &Options,
     join: Join,
 ) -> Result<[Program<'b, 'd>; 2], Box<Refusal>> {
-    const WITH_BUILD: &str =
-        "make the delta with `suture build`; with --keep it also writes two builds for `suture diff`";
     let whole = |code, message: &str, help| Box::new(refusal("", code, message, help));
     let sides = [(old, "the old build"), (new, "the new build")];
     if let Some(found) = sides.iter().find_map(|(build, subject)| obstacle(*build, subject)) {
@@ -113,15 +129,13 @@ fn programs<'b, 'd>(
         let help = "build both with the toolchain and the settings of the running program";
         return Err(whole(RefusalCode::UnlikeBuilds, &format!("the builds differ in {what}"), help));
     }
-    let id = build_id(old.file).unwrap_or_default();
+    let id = build_id(runs.file).unwrap_or_default();
     if let Some(found) = suture_diff::base_patches::preconditions(&id, &options.below).into_iter().next() {
         return Err(Box::new(found));
     }
     let read = |side: usize| {
         let (own, subject) = sides[side];
-        Program::read(own.build).map_err(|error| {
-            whole(RefusalCode::InconsistentBuild, &format!("{subject} can't be read: {error}"), WITH_BUILD)
-        })
+        Program::read(own.build).map_err(|error| Box::new(unreadable(subject, &error)))
     };
     let (before, after) = both(join, || read(0), || read(1));
     Ok([before?, after?])
@@ -129,17 +143,20 @@ fn programs<'b, 'd>(
 
 fn delta(
     mut changes: Changes<'_, '_>,
+    shipped: Option<&Shipped<'_, '_>>,
     graph: &CallGraph<'_>,
     builds: &[BuildRef; 2],
     options: &Options,
     report: &mut Report,
 ) -> Result<Delta, Vec<Refusal>> {
     let emit = |changes: &Changes<'_, '_>| {
-        if changes.refusals.is_empty() {
-            emit::emit(changes, builds.clone())
-        } else {
-            Err(changes.refusals.clone())
+        if !changes.refusals.is_empty() {
+            return Err(changes.refusals.clone());
         }
+        let emitted = emit::emit(changes, builds.clone())?;
+        let refusals =
+            shipped.map(|shipped| shipped.check_carried(changes, &emitted.carried)).unwrap_or_default();
+        if refusals.is_empty() { Ok(emitted) } else { Err(refusals) }
     };
     let mut emitted = emit(&changes);
     if let Some(full) = emitted.as_ref().ok().filter(|_| !options.below.is_empty()) {

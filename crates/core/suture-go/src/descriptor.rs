@@ -7,7 +7,7 @@ use crate::program::Program;
 
 const FLAGS: usize = 20;
 pub(crate) const EQUAL: usize = 24;
-const NAME: usize = 40;
+pub(crate) const NAME: usize = 40;
 /// The offset of the type that points to this one. The linker leaves that out if nothing else needs it.
 pub(crate) const POINTER: usize = 44;
 /// The part after the head that a type with a name or with methods has, and the place of its counts.
@@ -64,7 +64,7 @@ impl<'p, 'd> Descriptor<'p, 'd> {
     }
 
     /// The name that a field refers to.
-    fn name(&self, offset: usize) -> Option<&'d [u8]> {
+    pub(crate) fn name(&self, offset: usize) -> Option<&'d [u8]> {
         name_in(self.program.bytes(self.program.symbol(self.target(offset)?)))
     }
 

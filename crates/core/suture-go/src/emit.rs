@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 use suture_delta::Delta;
-use suture_delta::go::{Awaited, BaseCode, GoModule, Itab, Method};
+use suture_delta::go::{Awaited, BaseCode, GoModule, Itab, Method, OldCode};
 use suture_delta::model::{self, BuildRef, Meta, Overwrite, Range, RelocationKind, Target};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::Report;
@@ -53,7 +53,7 @@ struct Emitter<'o, 'd> {
 
 pub(crate) fn emit(changes: &Changes<'_, '_>, builds: [BuildRef; 2]) -> Result<Emitted, Vec<Refusal>> {
     let carried = needed(changes)?;
-    let (old, new) = (changes.pairs.old, changes.pairs.new);
+    let (old, new) = (changes.process, changes.pairs.new);
     let is_shared = |id: &&Id| {
         let symbol = new.symbol(**id);
         symbol.kind == Kind::Itab && symbol.references.iter().take(2).all(|own| changes.is_there(own.target))
@@ -87,7 +87,7 @@ fn is_own(new: &Program<'_, '_>, owner: Id, reference: &Reference, replaced: &BT
 
 /// The symbols of the new build that the delta has to carry, in the order of their addresses.
 fn needed(changes: &Changes<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
-    let (pairs, new) = (&changes.pairs, changes.pairs.new);
+    let new = changes.pairs.new;
     let replaced: BTreeSet<Id> = changes.replaced.iter().map(|(_, after, _)| *after).collect();
     let methods =
         changes.revived.iter().flat_map(|own| [own.new.signature, own.new.code[0], own.new.code[1]]);
@@ -107,8 +107,8 @@ fn needed(changes: &Changes<'_, '_>) -> Result<Vec<Id>, Vec<Refusal>> {
             .flat_map(|error| [error.itab, error.text]);
         open.extend(values.filter(|id| !changes.is_there(*id)));
         for reference in &new.symbol(id).references {
-            let (target, former) = (new.symbol(reference.target), pairs.old_of(reference.target));
-            if target.kind == Kind::Foreign && former.is_none_or(|own| pairs.old.symbol(own).address == 0) {
+            let target = new.symbol(reference.target);
+            if target.kind == Kind::Foreign && changes.address(reference.target).is_none() {
                 let message = format!(
                     "it refers to {}, which belongs to C and has no place in the old build",
                     target.name
@@ -175,7 +175,7 @@ impl Emitter<'_, '_> {
             methods: self.changes.revived.iter().map(|revived| self.method(revived)).collect(),
             filled: self.filled(),
             is_preemptible,
-            old_code: self.changes.old_code.iter().map(|(_, code)| code.clone()).collect(),
+            old_code: self.old_code(),
             awaited: self.awaited(),
             base_code: self.base_code(),
             runner,
@@ -233,6 +233,11 @@ impl Emitter<'_, '_> {
             1 << symbol.address.trailing_zeros().min(object::ALIGN.ilog2())
         };
         let placed = self.object.add(part, symbol.name, bytes, size, align);
+        if let Some(offset) = self.changes.thread_offset.filter(|_| part == Part::Text) {
+            for field in arch::thread_offsets(bytes) {
+                self.object.bytes_mut(placed)[field..][..4].copy_from_slice(&offset);
+            }
+        }
         if part == Part::Scanned {
             pointers.resize(self.object.offset(placed) as usize / 8, false);
             pointers.extend(
@@ -247,11 +252,8 @@ impl Emitter<'_, '_> {
 
     /// Where new code finds a symbol of the new build. A replaced function is called at its old entry, which follows the switch.
     fn target(&mut self, id: Id) -> Target {
-        match (
-            self.changes.pairs.old_of(id).map(|own| self.old.symbol(own)),
-            self.changes.base.provided.get(&id),
-        ) {
-            (Some(symbol), _) => self.object.outside(symbol.name, symbol.address),
+        match (self.changes.address(id), self.changes.base.provided.get(&id)) {
+            (Some((name, address)), _) => self.object.outside(name, address),
             (None, Some(symbol)) => self.object.in_base(symbol),
             (None, None) => Target::Symbol(self.placed[&id]),
         }
@@ -342,6 +344,7 @@ impl Emitter<'_, '_> {
             for (id, wait) in waits {
                 let symbol = if is_old { self.old } else { self.new }.symbol(*id);
                 let former = if is_old { Some(*id) } else { changes.pairs.old_of(*id) };
+                let former = former.filter(|own| self.old.symbol(*own).address != 0);
                 let whole = wait.parts.is_empty().then_some(0..symbol.size as usize);
                 for part in wait.parts.iter().cloned().chain(whole) {
                     let (offset, len) = (
@@ -373,6 +376,17 @@ impl Emitter<'_, '_> {
         all
     }
 
+    fn old_code(&self) -> Vec<OldCode> {
+        let moved = |(id, code): &(Id, OldCode)| {
+            let start = self.old.symbol(*id).address;
+            OldCode {
+                range: Range { start, end: start + (code.range.end - code.range.start) },
+                ..code.clone()
+            }
+        };
+        self.changes.old_code.iter().map(moved).collect()
+    }
+
     fn base_code(&mut self) -> Vec<BaseCode<Target>> {
         let all = self.changes.base.old_code.iter();
         all.map(|(place, BaseCode { name, len, closure_size, .. })| BaseCode {
@@ -395,10 +409,10 @@ impl Emitter<'_, '_> {
                 .users(revived.old_type)
                 .iter()
                 .map(|user| old.symbol(*user))
-                .filter(|user| user.kind == Kind::Itab)
+                .filter(|user| user.kind == Kind::Itab && user.address != 0)
             {
                 let Some(interface) = itab.reference_at(0) else { continue };
-                let required = Descriptor::of(old, interface.target).required();
+                let required = Descriptor::of(self.changes.pairs.old, interface.target).required();
                 let index = required.iter().position(|(name, _)| *name == revived.old.name);
                 let start = index.map(|index| itab.address + (ITAB_METHODS + 8 * index) as u64);
                 filled.extend(start.map(|start| Range { start, end: start + 8 }));

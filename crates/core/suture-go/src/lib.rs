@@ -25,15 +25,16 @@ mod describe;
 mod descriptor;
 mod emit;
 mod error;
+mod functions;
 mod hooks;
 mod indirect;
 pub mod link_map;
 mod module;
 mod names;
 mod program;
+pub mod shipped;
 mod sources;
-mod stamps;
 
 pub use compare::{GoBuild, Join, compare, obstacle};
 pub use error::GoError;
-pub use stamps::stamps;
+pub use functions::{FunctionTable, Listed, short_strings};

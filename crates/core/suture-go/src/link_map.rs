@@ -13,11 +13,14 @@ use suture_elf::Build;
 use crate::bytes::Reader;
 use crate::debug::Facts;
 use crate::error::GoError;
-use crate::module::Module;
+use crate::module::{Module, NONE, pointer};
 
 /// The name of the section.
 pub const SECTION: &str = ".suture.go";
 const MAGIC: &[u8] = b"suture-go 1\n";
+
+/// How the names of the functions begin whose calls only keep code in a partial twin. No comparison sees them.
+pub const ROOTS: &str = "sutureRoots";
 
 /// The index of a symbol in its map.
 pub(crate) type Id = u32;
@@ -139,7 +142,35 @@ pub fn add(file: &[u8], whole: Option<&[u8]>, packages: &[Package<'_>]) -> Resul
     let build = Build::parse(&file).map_err(|_| damaged())?;
     let module = Module::read(&build, &Facts::read(&build)?)?;
     let map = trace::trace(&build, &module, &archive::Objects::read(packages)?)?;
-    section::append(&file, vec![section::Added::new(SECTION, map.encode())]).ok_or_else(damaged)
+    with_section(&file, SECTION, map.encode()).ok_or_else(damaged)
+}
+
+/// The file with one more section, which is not loaded.
+pub(crate) fn with_section(file: &[u8], name: &str, content: Vec<u8>) -> Option<Vec<u8>> {
+    section::append(file, vec![section::Added::new(name, content)])
+}
+
+/// The functions of these packages that Go code can call by their names.
+pub fn callable<'d>(packages: &[Package<'d>]) -> Result<Vec<&'d str>, GoError> {
+    let objects = archive::Objects::read(packages)?;
+    let is_callable = |name: &&str| objects.named(name).any(|own| own.is_function() && own.abi == 1);
+    Ok(objects.names().filter(is_callable).collect())
+}
+
+impl Module<'_> {
+    /// The address that a field leads to, with its addend. `None` if the linker has left the target out.
+    pub(crate) fn linked(&self, build: &Build<'_>, field: u64, form: Form) -> Option<u64> {
+        let word = || Reader(build.read(field, 4)?).u32();
+        let offset = || word().filter(|word| *word != NONE).map(u64::from);
+        Some(match form {
+            Form::Address => pointer(build, field)?,
+            Form::Address32 | Form::FunctionData => word()?.into(),
+            Form::Relative => (field + 4).wrapping_add_signed(word()?.cast_signed().into()),
+            Form::FromText => self.text.wrapping_add(offset()?),
+            Form::FromTypes => self.types.start.wrapping_add(offset()?),
+            Form::FromConstants => self.constants.wrapping_add(offset()?),
+        })
+    }
 }
 
 impl<'d> LinkMap<'d> {
@@ -177,6 +208,16 @@ impl<'d> LinkMap<'d> {
             }
         }
         bytes
+    }
+
+    /// Hides the functions of [`ROOTS`], which never run.
+    pub(crate) fn hide_roots(&mut self) {
+        let is_root = |symbol: &&mut Symbol<'_>| {
+            symbol.name.strip_prefix("main.").is_some_and(|rest| rest.starts_with(ROOTS))
+        };
+        for symbol in self.symbols.iter_mut().filter(is_root) {
+            (symbol.kind, symbol.size, symbol.references) = (Kind::Foreign, 0, Vec::new());
+        }
     }
 
     /// Reads a map in which each reference lies inside its symbol, and leads to a symbol.

@@ -165,6 +165,17 @@ pub(crate) fn package(name: &str) -> &str {
     plain[last..].find('.').map_or("", |dot| &plain[..last + dot])
 }
 
+/// The same as an import path.
+pub(crate) fn import_path(name: &str) -> String {
+    package(name).replace("%2e", ".")
+}
+
+/// Whether other packages can name a function, a method or a variable.
+pub(crate) fn is_exported(name: &str) -> bool {
+    let plain = name.strip_suffix(']').and_then(|rest| rest.split('[').next()).unwrap_or(name);
+    plain.rsplit('.').next().is_some_and(|last| last.starts_with(char::is_uppercase))
+}
+
 /// The prefix of a package's symbols (`PathToPrefix` in `cmd/internal/objabi`).
 pub(crate) fn prefix_of(path: &str) -> String {
     let last = path.rfind('/').unwrap_or(0);

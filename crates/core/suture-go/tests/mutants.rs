@@ -8,7 +8,8 @@ use suture_delta::format;
 use suture_diff::Options;
 use suture_elf::Build;
 use suture_go::link_map::{self, Package};
-use suture_go::{GoBuild, compare};
+use suture_go::shipped::{self, Proof};
+use suture_go::{FunctionTable, GoBuild, compare, short_strings};
 
 const SOURCE: &str = r"package main
 type shape interface{ area() int }
@@ -111,6 +112,31 @@ fn damaged_builds() {
         chance.damage(&mut files[side][start..][..len]);
         is_hot(&files);
     }
+}
+
+#[test]
+fn damaged_shipped_programs() {
+    let [old, new] = ANSWERS.map(Linked::new);
+    let (twin, new) = (old.with_map().unwrap(), new.with_map().unwrap());
+    let is_whole = |file: &[u8]| {
+        let (twin, build) = (Build::parse(&twin).unwrap(), Build::parse(file).unwrap());
+        let listed = FunctionTable::of(&build).into_iter().flat_map(FunctionTable::functions).count();
+        listed + short_strings(&build).len() > 0
+            && Proof::of(&twin, &build).is_ok_and(|proof| proof.difference().is_none())
+    };
+    let goes_live = |file: &[u8]| is_hot(&[shipped::with_twin(file, twin.clone()).unwrap(), new.clone()]);
+    assert!(is_whole(&old.0) && goes_live(&old.0));
+    let (build, mut chance, mut refused) = (Build::parse(&old.0).unwrap(), Chance(1), 0);
+    let sections: Vec<_> =
+        build.sections().iter().filter(|own| own.is_loaded() && own.data.len() > 100).collect();
+    for _ in mutants(20) {
+        let (mut file, section) = (old.0.clone(), sections[chance.below(sections.len())]);
+        chance
+            .damage(&mut file[section.data.as_ptr().addr() - old.0.as_ptr().addr()..][..section.data.len()]);
+        refused += usize::from(!is_whole(&file));
+        goes_live(&file);
+    }
+    assert!(refused > 0);
 }
 
 #[test]

@@ -28,12 +28,23 @@ pub struct Planner<'a> {
     pub advisories: &'a Advisories,
     /// The updates of the scan, which have the versions that the distribution offers.
     pub updates: &'a [Update],
+    /// What the scan has found out about Go programs from checkouts, by their build-ids.
+    pub rebuilds: &'a BTreeMap<String, Rebuild>,
     /// The vulnerabilities that are open.
     pub open: BTreeSet<String>,
     /// Those that live patches close. A new file loses its patch, so it must close them too.
     pub patched: BTreeSet<String>,
     /// Whether a version may be of another release line.
     pub leaves_line: bool,
+}
+
+/// A Go program that was built in a checkout.
+#[derive(Debug, Clone)]
+pub struct Rebuild {
+    /// The file, with the versions that were found.
+    pub file: LoadedFile,
+    /// Why published releases can't give a new build of it.
+    pub obstacle: Option<String>,
 }
 
 /// What earlier attempts to make the update have shown.
@@ -183,6 +194,7 @@ impl<'a> Planner<'a> {
 
     /// Each module gets its own version, and Go's rules reconcile them.
     fn modules(&self, file: &'a LoadedFile, constraints: &Constraints) -> Vec<Change<'a>> {
+        let file = self.rebuilds.get(&file.build).map_or(file, |rebuild| &rebuild.file);
         let own = file.components.iter().filter(|component| component.ecosystem == self.ecosystem);
         own.flat_map(|component| self.raised(&[(file, component.clone())], constraints)).collect()
     }
@@ -301,8 +313,16 @@ impl<'a> Planner<'a> {
             Some(format!("{path} belongs to the package {}, whose vendor must update {name}", package.name))
         } else if self.ecosystem == Ecosystem::Maven && (!is_first || path.contains("!/")) {
             Some(format!("{name} is bundled in {path}; rebuild that with version {to}"))
-        } else if self.ecosystem == Ecosystem::Go && self.service.files.first() != Some(file) {
+        } else if self.ecosystem == Ecosystem::Go
+            && self.service.files.first().is_none_or(|first| first.build != file.build)
+        {
             Some(format!("{path} is a library; rebuild it with {name} {to}"))
+        } else if let Some(why) = self.rebuilds.get(&file.build).and_then(|rebuild| rebuild.obstacle.as_ref())
+        {
+            Some(format!(
+                "Suture can't build a new {}, because {why}; deploy one with {name} {to}",
+                file.name()
+            ))
         } else if has_line && !self.leaves_line && line(to) != line(&from.version) {
             Some(format!("{name} {to} is of another release line; --new-releases takes it"))
         } else {

@@ -23,6 +23,11 @@ type listed struct {
 	GoFiles, CgoFiles, SFiles []string
 	Deps                      []string
 	ImportMap                 map[string]string
+	// These are for the compiler's verdicts.
+	Export          string
+	CompiledGoFiles []string
+	Standard        bool
+	Module          *struct{ GoVersion string }
 }
 
 // A catalog has what the old and the fixed program share.
@@ -69,8 +74,8 @@ func load(r *request) (old, fixed *program) {
 }
 
 func (c *catalog) list(paths ...string) (found []*listed) {
-	command := exec.Command("go", "list", "-e", "-deps", "-json", "-buildvcs=false", "-tags="+c.Tags, "--")
-	command.Args = append(command.Args, paths...)
+	command := exec.Command("go", "list", "-e", "-deps", "-json", "-buildvcs=false", "-tags="+c.Tags)
+	command.Args = append(append(append(command.Args, c.Flags...), "--"), paths...)
 	command.Stderr = os.Stderr
 	printed, err := command.Output()
 	check(err)

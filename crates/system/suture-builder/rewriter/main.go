@@ -2,6 +2,8 @@
 //
 // It runs where the program is built, with the program's toolchain. Its arguments are the files of
 // a request and of the answer. What it can't rewrite stays as it is, and the comparison refuses that.
+//
+// For a program of which only some packages can be rebuilt, it also finds the changes that the others may have compiled in.
 package main
 
 import (
@@ -9,6 +11,7 @@ import (
 	"fmt"
 	"go/ast"
 	"os"
+	"runtime"
 )
 
 type request struct {
@@ -23,6 +26,10 @@ type request struct {
 	Compatible []string
 	// Shadow has the files of the package shadow.
 	Shadow map[string]string
+	// Cache is a directory for the compiler's verdicts. With one, the surfaces of Packages are checked, and nothing is rewritten.
+	Cache string
+	// Flags are more flags for `go list`.
+	Flags []string
 }
 
 type answer struct {
@@ -30,7 +37,11 @@ type answer struct {
 	Notes []string
 	// Obstacles says for a symbol why it was not rewritten.
 	Obstacles map[string]string
+	// Changed has the linker's names of the packages whose surfaces were checked.
+	Changed []string
 }
+
+var toolchain = runtime.Version()
 
 type rewriter struct {
 	request
@@ -47,15 +58,19 @@ func check(err error) {
 }
 
 func main() {
-	r := rewriter{answer: answer{map[string]string{}, []string{}, map[string]string{}}, edits: map[*source][]edit{}}
+	r := rewriter{answer: answer{map[string]string{}, []string{}, map[string]string{}, []string{}}, edits: map[*source][]edit{}}
 	text, err := os.ReadFile(os.Args[1])
 	check(err)
 	check(json.Unmarshal(text, &r.request))
 	r.old, r.fixed = load(&r.request)
-	for _, unit := range r.fixed.changed() {
-		r.rewrite(unit)
+	if r.Cache != "" {
+		r.checkSurfaces()
+	} else {
+		for _, unit := range r.fixed.changed() {
+			r.rewrite(unit)
+		}
+		r.applyEdits()
 	}
-	r.applyEdits()
 	text, err = json.Marshal(r.answer)
 	check(err)
 	check(os.WriteFile(os.Args[2], text, 0o644))

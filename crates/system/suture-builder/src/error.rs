@@ -1,6 +1,6 @@
 //! Build errors.
 
-mod go;
+pub(crate) mod go;
 mod package;
 mod port;
 
@@ -219,8 +219,7 @@ impl BuildError {
                 )
             }
             Self::NotTheRunningBuild { go_command: Some(command), .. } => format!(
-                "with -trimpath, Go doesn't record -ldflags; without it, the build needs the paths of the release. \
-                 Correct this command, and give it with --run: {command}"
+                "build from the source of the release, with its settings. Correct this command, and give it with --run: {command}"
             ),
             Self::NotTheRunningBuild { .. } => {
                 "build from the source of the release, with its compiler, its path and its options; release with `-g -ffunction-sections \

@@ -1,8 +1,10 @@
 //! Gives builds of Go their link maps. A wrapper of `go` keeps what each link was made from, and changes no result.
 
 pub(crate) mod files;
+pub(crate) mod findings;
 pub(crate) mod fixes;
 pub(crate) mod flags;
+pub(crate) mod identify;
 pub(crate) mod modules;
 mod port;
 pub(crate) mod recipe;
@@ -58,6 +60,12 @@ for argument; do
     -o) output=$argument argument=$kept/whole ;;
     -importcfg) cp "$argument" "$kept/packages" || exit ;;
   esac
+  # The options for the C linker are one word. `-O0` is its default.
+  case $option:$argument in
+    *-extldflags:*|*:-extldflags=*|*:--extldflags=*)
+      kept_options=$(printf '%s\n' "$argument" | sed -E ':a; s/(^|[ ,=])(--?strip-(all|debug)|-s|-S)($|[ ,])/\1-O0\4/; ta')
+      [ "$kept_options" = "$argument" ] || stripped=yes argument=$kept_options ;;
+  esac
   option=$argument
   case $argument in
     -s|-w|--s|--w|-s=*|-w=*) stripped=yes ;;
@@ -80,6 +88,11 @@ pub(crate) fn is_go(content: &[u8]) -> bool {
     Runtime::of_file(content) == Some(Runtime::Go)
 }
 
+/// The build with the link map in the old side of a comparison, which may be the running program with its twin.
+pub(crate) fn rebuilt(old: &[u8]) -> &[u8] {
+    Build::parse(old).ok().and_then(|build| suture_go::shipped::twin_in(&build)).unwrap_or(old)
+}
+
 impl Links {
     pub(crate) fn new(root: &Path, directory: PathBuf) -> Self {
         Self { root: root.to_owned(), directory }
@@ -99,7 +112,7 @@ impl Links {
         Ok(format!(
             r#"for argument; do
   case $argument in
-    build|install)
+    build|install|-export)
       export GOTMPDIR={directory} PATH="$PATH":{directory} GOFLAGS="$({real} env GOFLAGS) -work -toolexec=suture-go-tool"
       break ;;
   esac

@@ -42,32 +42,28 @@ impl Order<'_> {
         self.flags.is_some() || self.has_derived_command() || Recipe::has_written(self.source)
     }
 
-    /// The derived command with the version stamps in which the running Go program differs from its `rebuilt` form.
-    pub(crate) fn stamped_command(&self, rebuilt: &[u8]) -> Option<String> {
-        let running = self.running.filter(|running| {
-            self.has_derived_command() && crate::running::as_twin(rebuilt, running).is_none()
-        })?;
-        let [rebuilt, running] = [rebuilt, running].map(|file| suture_elf::Build::parse(file).ok());
-        let stamps = suture_go::stamps(&rebuilt?, &running?);
-        self.recipe()?
-            .stamped_command(!Recipe::has_written(self.source), &stamps)
-            .ok()
-            .filter(|command| command != self.run)
+    /// The derived command with these values of string variables, if that can give the identical file.
+    pub(crate) fn stamped_command(&self, stamps: &[(String, String)]) -> Option<String> {
+        let has_own_tree = !Recipe::has_written(self.source);
+        let recipe = self
+            .recipe()
+            .filter(|recipe| self.has_derived_command() && (has_own_tree || recipe.is_repeatable()))?;
+        recipe.stamped_command(has_own_tree, stamps).ok().filter(|command| command != self.run)
     }
 
     /// The path at which the running Go program was built, if its files name that.
     pub(crate) fn recorded_directory(&self) -> Option<PathBuf> {
         self.recipe()
-            .filter(|_| self.has_derived_command())?
+            .filter(|_| self.has_derived_command() && !Recipe::has_written(self.source))?
             .directory(self.source)
             .filter(|path| sandbox::is_free(path))
     }
 
-    fn recipe(&self) -> Option<Recipe<'_>> {
-        Recipe::of(self.running?).ok()
+    pub(crate) fn recipe(&self) -> Option<Recipe<'_>> {
+        Some(Recipe::of(self.running?).ok()?.as_in(self.run))
     }
 
-    fn has_derived_command(&self) -> bool {
+    pub(crate) fn has_derived_command(&self) -> bool {
         let command = self.recipe().and_then(|recipe| recipe.command(!Recipe::has_written(self.source)).ok());
         command.is_some_and(|command| command == self.run)
     }
@@ -130,6 +126,11 @@ impl Isolated {
         result
     }
 
+    /// The path at which a build sees a file of Go or of its modules.
+    pub(crate) fn seen(&self, path: &Path) -> PathBuf {
+        self.go.as_ref().map_or_else(|| path.to_owned(), |go| go.seen(path))
+    }
+
     fn sandbox(
         &mut self,
         watch: &Watch,
@@ -178,7 +179,7 @@ impl Isolated {
         sandbox.mount(scratch.build_path(), Mount::Writable(work));
         for (copy, original) in modules {
             files::hand_over(copy)?;
-            sandbox.mount(original, Mount::ReadOnly(copy.clone()));
+            sandbox.mount(self.seen(original), Mount::ReadOnly(copy.clone()));
             // Go's index takes a module for unchangeable.
             sandbox.set("GODEBUG", "goindex=0");
         }

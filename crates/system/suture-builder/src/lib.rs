@@ -36,6 +36,7 @@ mod isolated;
 mod module_fix;
 mod package;
 mod package_file;
+mod parts;
 mod patch;
 mod ports;
 mod provenance;
@@ -48,6 +49,7 @@ mod scratch;
 pub mod series;
 mod test_build;
 mod tree;
+mod twin;
 pub mod update;
 mod wrappers;
 
@@ -56,6 +58,7 @@ pub use coverage::Coverage;
 pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};
 pub use go::fixes::GoFixes;
+pub use go::identify::Identified;
 pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
 pub use module_fix::ModuleFix;
@@ -73,14 +76,16 @@ pub use provenance::{Provenance, Record, Shipped, Tool};
 pub use rewrite::{Decisions, Rewritten};
 pub use sandbox::require_sandbox;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use crate_hashes::Pass;
 use go::modules::Copies;
 use interrupt::Watch;
 use isolated::Isolated;
+use parts::Parts;
 use scratch::Scratch;
+use suture_go::shipped::Proof;
 use wrappers::FlagMode;
 
 /// The inputs and options of a build.
@@ -170,6 +175,11 @@ pub struct Builds {
     applied: Vec<Vec<u8>>,
     modules: Copies,
     isolated: Option<Isolated>,
+    /// How a Go program matches the running one, unless it is identical.
+    proof: Option<Proof>,
+    /// If only some of its packages are built, their main package and the reason.
+    parts: Option<Parts>,
+    why_partial: Option<String>,
 }
 
 impl Builds {
@@ -185,7 +195,10 @@ impl Builds {
     ///
     /// The builds run in the sandbox if they repeat a record, or if the fix is one of [`update_crates`].
     pub fn start(order: Order<'_>, fix: &[u8], on_stage: &mut dyn FnMut(Stage)) -> Result<Self, BuildError> {
-        Self::begin(order, fix, order.is_foreign() || !crate_versions::split(fix).1.is_empty(), on_stage)
+        if order.is_foreign() || !crate_versions::split(fix).1.is_empty() {
+            return Self::start_sandboxed(order, fix, on_stage);
+        }
+        Self::begin(order, fix, false, on_stage)
     }
 
     /// The same for a fix that was fetched. The builds always run in the sandbox.
@@ -194,7 +207,7 @@ impl Builds {
         fix: &[u8],
         on_stage: &mut dyn FnMut(Stage),
     ) -> Result<Self, BuildError> {
-        Self::begin(order, fix, true, on_stage)
+        Self::start_with_parts(order, fix, BTreeSet::new(), on_stage)
     }
 
     fn begin(
@@ -220,7 +233,9 @@ impl Builds {
             require_sandbox()?;
         }
 
-        let (scratch, isolated, mut old, provenance) = watch.staged(on_stage, |on_stage| {
+        let mut parts = order.recipe().map(|recipe| Parts::of(&recipe)).transpose()?.flatten();
+
+        let (scratch, isolated, mut old, provenance, proof) = watch.staged(on_stage, |on_stage| {
             on_stage(Stage::Copying);
             if order.flags.is_some() {
                 crate_versions::check_shown(&watch, &source, fix)?;
@@ -245,31 +260,52 @@ impl Builds {
             modules.remove()?;
             let order = Order { source: &source, ..order };
             let mut isolated = is_sandboxed.then(|| Isolated::new(&watch, &scratch, &order)).transpose()?;
-            if let Some(isolated) = &mut isolated {
-                isolated.prepare(&watch, &mut scratch, &[])?;
-            }
+            on_stage(Stage::BuildingOld);
+            parts::prepare(&watch, &mut scratch, (isolated.as_mut(), parts.as_mut()), &[])?;
             artifact::remove_if_go(&scratch, &artifact)?;
             let earlier = artifact::made_at(&scratch, &artifact);
             let mut provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact);
-            on_stage(Stage::BuildingOld);
             command::run(&watch, &scratch, order.run, "without the fix")?;
             let mut old = artifact::take(&scratch, &artifact, earlier)?;
-            if let Some(stamped) = order.stamped_command(&old) {
+            let mut proof = twin::proof(&old, order.running);
+            if let Some(stamped) = proof
+                .as_ref()
+                .filter(|proof| proof.difference().is_none())
+                .and_then(|proof| order.stamped_command(&proof.stamps))
+            {
                 artifact::remove_if_go(&scratch, &artifact)?;
                 command::run(&watch, &scratch, &stamped, "without the fix")?;
                 (old, provenance.command) = (artifact::take(&scratch, &artifact, None)?, stamped);
+                proof = twin::proof(&old, order.running);
             }
-            Ok((scratch, isolated, old, provenance))
+            Ok((scratch, isolated, old, provenance, proof))
         })?;
-        if let Some(twin) = order.running.and_then(|running| running::as_twin(&old, running)) {
-            old = twin;
-        }
-        if let Some(why) = order.running.and_then(|running| running::difference(&old, running)) {
+        if let Some(running) = order.running {
             let go_command = go::is_go(&old).then(|| provenance.command.clone());
-            return Err(BuildError::NotTheRunningBuild { artifact, why, go_command });
+            let differs =
+                |why| BuildError::NotTheRunningBuild { artifact: artifact.clone(), why, go_command };
+            old = twin::adopt(old, running, proof.as_ref(), parts.as_mut()).map_err(differs)?;
         }
-        let (run, modules) = (provenance.command.clone(), Copies::default());
-        Ok(Self { scratch, watch, run, artifact, old, provenance, applied: Vec::new(), modules, isolated })
+        let (run, modules, applied) = (provenance.command.clone(), Copies::default(), Vec::new());
+        Ok(Self {
+            scratch,
+            watch,
+            run,
+            artifact,
+            old,
+            provenance,
+            applied,
+            modules,
+            isolated,
+            proof,
+            parts,
+            why_partial: None,
+        })
+    }
+
+    /// How the build without a fix was made, if it is a Go program.
+    fn recipe(&self) -> Result<Recipe<'_>, BuildError> {
+        Ok(Recipe::of(go::rebuilt(&self.old))?.as_in(&self.run))
     }
 
     /// Takes the last fix out, and builds with this one.
@@ -294,22 +330,22 @@ impl Builds {
         fix: &[u8],
         on_stage: &mut dyn FnMut(Stage),
     ) -> Result<Pair, BuildError> {
-        let Self { scratch, watch, run, artifact, old, provenance, applied, modules, isolated } = self;
+        let Self { scratch, watch, run, artifact, applied, modules, isolated, parts, .. } = self;
         let new = watch.staged(on_stage, |on_stage| {
             on_stage(Stage::BuildingNew);
             modules.add(watch, &scratch.tree(), change)?;
             patch::apply_and_keep(watch, &scratch.tree(), &scratch.path("patch"), change)?;
             applied.push(change.to_vec());
             scratch.wrap(scratch.flag_mode().with_fix(change), Pass::New)?;
-            let script = match isolated {
-                Some(isolated) => isolated.prepare(watch, scratch, modules.mounts()).map(|()| run.clone())?,
-                None => modules.around(run),
-            };
+            let script = if isolated.is_some() { run.clone() } else { modules.around(run) };
+            parts::prepare(watch, scratch, (isolated.as_mut(), parts.as_mut()), modules.mounts())?;
             artifact::remove_if_go(scratch, artifact)?;
             command::run(watch, scratch, &script, "with the fix")?;
             artifact::take(scratch, artifact, None)
         })?;
-        if *old == new {
+        self.watch.staged(&mut |_| (), |_| self.check_surfaces())?;
+        let Self { artifact, old, provenance, .. } = self;
+        if go::rebuilt(old) == new {
             return Err(BuildError::SameArtifact { artifact: artifact.clone() });
         }
         Ok(Pair { provenance: provenance.with_builds(fix, old, &new), old: old.clone(), new })

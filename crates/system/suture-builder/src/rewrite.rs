@@ -1,15 +1,15 @@
 //! Rewrites a fix that adds fields or computed variables, with the Go program in `rewriter/`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
-use std::path::{Component, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use serde::Deserialize;
 
 use crate::sandbox::files;
 use crate::wrappers::quoted;
-use crate::{BuildError, Builds, Complaint, Pair, Recipe, command, patch};
+use crate::{BuildError, Builds, Complaint, Pair, command, patch};
 
 macro_rules! embedded {
     ($directory:literal: $($name:literal)*) => {
@@ -17,8 +17,7 @@ macro_rules! embedded {
     };
 }
 
-const REWRITER: [(&str, &str); 8] =
-    embedded!("../rewriter": "edits" "fields" "load" "main" "oldcode" "storage" "uses" "variables");
+const REWRITER: [(&str, &str); 10] = embedded!("../rewriter": "edits" "fields" "load" "main" "oldcode" "storage" "surface" "uses" "variables" "verdicts");
 const SHADOW: [(&str, &str); 7] = embedded!("../../../../hooks/go/shadow": "mark_1_22" "mark_1_23" "profiled" "shadow" "weak" "weak_1_24" "weak_1_25");
 
 /// What the author says about new state.
@@ -42,6 +41,7 @@ pub struct Rewritten {
     /// Why a symbol was not rewritten. The empty name stands for all.
     pub obstacles: BTreeMap<String, String>,
     files: BTreeMap<PathBuf, String>,
+    changed: Vec<String>,
 }
 
 fn failed() -> impl FnOnce(io::Error) -> BuildError {
@@ -79,13 +79,16 @@ impl Builds {
     /// Each directory of the tree that a fix can change, with the path at which a build sees it.
     fn places(&self) -> impl Iterator<Item = (PathBuf, PathBuf)> {
         let copies = self.modules.mounts().iter().filter_map(|(copy, original)| {
-            Some((copy.strip_prefix(self.scratch.tree()).ok()?.to_owned(), original.clone()))
+            Some((
+                copy.strip_prefix(self.scratch.tree()).ok()?.to_owned(),
+                self.isolated.as_ref().map_or_else(|| original.clone(), |own| own.seen(original)),
+            ))
         });
         copies.chain([(PathBuf::new(), self.scratch.build_path())])
     }
 
     fn ask_rewriter(&self, decisions: &Decisions) -> Result<Rewritten, BuildError> {
-        let (recipe, originals) = (Recipe::of(&self.old)?, patch::originals(&self.scratch.path("patch")));
+        let (recipe, originals) = (self.recipe()?, patch::originals(&self.scratch.path("patch")));
         let original = |file: PathBuf| {
             let name = file
                 .strip_prefix(&originals)
@@ -108,6 +111,50 @@ impl Builds {
             "Compatible": decisions.compatible,
             "Shadow": BTreeMap::from(SHADOW),
         });
+        self.run_rewriter(&request)
+    }
+
+    /// The packages that the applied fix changes, and each change that other packages may have compiled in.
+    pub(crate) fn ask_for_surfaces(&self) -> Result<(Vec<String>, BTreeMap<String, String>), BuildError> {
+        let (recipe, mut before) = (self.recipe()?, BTreeMap::new());
+        let lines =
+            self.applied.iter().flat_map(|diff| diff.split(|byte| *byte == b'\n')).flat_map(str::from_utf8);
+        let names = lines.filter_map(|line| {
+            line.strip_prefix("+++ ").or_else(|| line.strip_prefix("--- "))?.split_once('/')
+        });
+        for name in names.filter_map(|(_, name)| Some(Path::new(name.split('\t').next()?.trim_end()))) {
+            let is_source = name.extension().is_some_and(|end| end == "go")
+                && !name.to_string_lossy().ends_with("_test.go");
+            for ((place, seen), (_, original)) in
+                self.places().zip(self.modules.mounts()).filter(|_| is_source)
+            {
+                if let Ok(inner) = name.strip_prefix(place) {
+                    let text = files::read(original, inner).unwrap_or_default();
+                    before.insert(seen.join(inner), String::from_utf8_lossy(&text).into_owned());
+                }
+            }
+        }
+        if before.is_empty() {
+            return Ok(Default::default());
+        }
+        // With the flags of the build, all imports are in the cache.
+        let recorded =
+            recipe.info.settings().filter(|(name, _)| ["-asmflags", "-buildmode", "-gcflags"].contains(name));
+        let recorded = recorded.map(|(name, value)| format!("{name}={}", value.trim_matches('"')));
+        let flags: Vec<_> =
+            ["-export", "-compiled", "-trimpath"].map(str::to_owned).into_iter().chain(recorded).collect();
+        let answer = self.run_rewriter(&serde_json::json!({
+            "Packages": before.keys().filter_map(|file| file.parent()).collect::<BTreeSet<_>>(),
+            "Tags": recipe.info.setting("-tags"),
+            "Flags": flags,
+            "Before": before,
+            "Cache": self.scratch.temporary().join("verdicts"),
+        }))?;
+        Ok((answer.changed, answer.obstacles))
+    }
+
+    fn run_rewriter(&self, request: &serde_json::Value) -> Result<Rewritten, BuildError> {
+        let recipe = self.recipe()?;
         let work = tempfile::tempdir_in(self.scratch.temporary()).map_err(failed())?;
         REWRITER
             .iter()

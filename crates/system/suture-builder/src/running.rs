@@ -71,6 +71,11 @@ fn sections(made: &Build<'_>, running: &Build<'_>) -> Vec<String> {
     names.into_iter().filter(differs).collect()
 }
 
+/// Describes a difference in the settings of two builds.
+pub(crate) fn settings(made: &[u8], running: &[u8]) -> Option<String> {
+    options(&Build::parse(made).ok()?, &Build::parse(running).ok()?)
+}
+
 /// Describes a difference in compiler or options, from the debug information.
 fn options(made: &Build<'_>, running: &Build<'_>) -> Option<String> {
     if let Some((here, there)) = GoBuildInfo::of_build(made).zip(GoBuildInfo::of_build(running)) {

@@ -73,7 +73,8 @@ impl Builds {
         let Self { scratch, watch, old, modules, isolated: Some(isolated), .. } = self else {
             return Err(failed()(io::Error::other("the build has no sandbox")));
         };
-        let (recipe, tree, mut flags) = (Recipe::of(old)?, scratch.tree(), String::from("-buildvcs=false"));
+        let (recipe, tree, mut flags) =
+            (Recipe::of(crate::go::rebuilt(old))?, scratch.tree(), String::from("-buildvcs=false"));
         if !["vendor", "go.work"].iter().any(|name| tree.join(name).exists()) {
             for (file, copy) in REQUIREMENTS.into_iter().filter(|(file, _)| tree.join(file).exists()) {
                 fs::copy(tree.join(file), tree.join(copy)).map_err(failed())?;

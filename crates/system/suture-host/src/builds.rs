@@ -24,15 +24,15 @@ pub enum Tree<'a> {
 }
 
 impl<'a> Tree<'a> {
-    /// The own one, or else one for the Go program that runs.
-    pub fn of(own: Option<&'a Path>, running: Option<&[u8]>) -> Result<Self, Failure> {
+    /// The own one, or else one for the Go program that runs, with the versions that its command names.
+    pub fn of(own: Option<&'a Path>, running: Option<&[u8]>, command: &str) -> Result<Self, Failure> {
         if let Some(own) = own {
             return Ok(Self::Own(own));
         }
         let directory = tempfile::tempdir()
             .map_err(|why| Failure::unexpected("no temporary directory can be made").why(&why))?;
-        let written =
-            Recipe::of(running.unwrap_or_default()).and_then(|recipe| recipe.write_tree(directory.path()));
+        let written = Recipe::of(running.unwrap_or_default())
+            .and_then(|recipe| recipe.as_in(command).write_tree(directory.path()));
         written.map(|()| Self::Derived(directory)).map_err(|error| failure(&error))
     }
 

@@ -93,7 +93,20 @@ impl<'a> Job<'a> {
                 Failure::usage(format!("this machine doesn't have that build of {}", self.target.path))
                     .help(format!("copy it to {}", self.supply.place(self.target.name()).display()))
             })?;
-        Ok(Project { source: self.source_tree(), run: None, artifact: None, running: Some(running), fix })
+        let versions = self
+            .target
+            .steps
+            .iter()
+            .map(|step| (step.from.name.clone(), step.from.version.clone()))
+            .collect();
+        Ok(Project {
+            source: self.source_tree(),
+            run: None,
+            artifact: None,
+            running: Some(running),
+            versions,
+            fix,
+        })
     }
 
     /// The rehearsal that starts a copy of the program without arguments.

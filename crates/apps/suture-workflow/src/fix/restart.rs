@@ -102,6 +102,7 @@ impl Request<'_> {
                         ecosystem,
                         advisories,
                         updates,
+                        rebuilds: &survey.rebuilds,
                         open,
                         patched,
                         leaves_line: self.supply.new_releases,

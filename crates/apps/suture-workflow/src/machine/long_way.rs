@@ -33,6 +33,8 @@ pub(crate) fn build(
     if let Outcome::Built(built) | Outcome::Ported(_, Some(built)) = &mut outcome {
         let mut kept = work.path().read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
         let fixed = kept.find(|file| file.extension().is_some_and(|end| end == "new"));
+        // Some packages alone are no program.
+        let fixed = fixed.filter(|_| suture_host::comparison::doubt(&built.chosen().report.notes).is_none());
         built.fixed_build = fixed.and_then(|file| std::fs::read(file).ok());
     }
     Ok(outcome)

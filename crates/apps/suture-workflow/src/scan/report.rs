@@ -12,6 +12,7 @@ use suture_host::listing::fixes::{Fix, InProcess, in_process};
 use suture_host::software::Running;
 use suture_text::page::listed;
 
+use super::FoundVersion;
 use crate::ecosystems::registry;
 
 /// All verdicts, and all that has none.
@@ -24,6 +25,9 @@ pub struct Report {
     pub unchecked: Unchecked,
     /// The advisories that were consulted.
     pub advisories: Vec<AdvisorySource>,
+    /// The versions that were found for Go programs from checkouts.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub versions: BTreeSet<FoundVersion>,
 }
 
 /// One vulnerability in those processes of a service that have the same verdict.
@@ -41,6 +45,9 @@ pub struct Row {
     pub evidence: Option<PatchEvidence>,
     /// Why that patch doesn't protect them.
     pub obstacle: Option<String>,
+    /// What the analysis of that patch could not check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<&'static str>,
     /// The name of the processes.
     pub process: String,
     /// Their ids.
@@ -77,9 +84,15 @@ impl Report {
                 for (id, judged) in scan.assess(service, &is_patched, Timestamp::now()).verdicts {
                     let (evidence, obstacle) = evidence(scan, service, &judged, &patches).unzip();
                     let obstacle = obstacle.flatten();
+                    let mut closing = patches.iter().filter(|patch| {
+                        evidence.is_some()
+                            && scan.names(id).any(|name| patch.fix.closes(service, judged.file, name))
+                    });
+                    let doubt = closing.find_map(|patch| patch.fix.doubt);
                     let row = rows.entry((id, judged.verdict.clone(), evidence)).or_insert_with(|| Row {
                         evidence,
                         obstacle,
+                        doubt,
                         ..Row::of(scan, service, judged)
                     });
                     row.pids.push(*pid);
@@ -91,7 +104,7 @@ impl Report {
             (row.verdict.clone(), Reverse(row.vulnerability.rank()), row.id.clone(), row.evidence)
         });
         let unchecked = Unchecked::of(scan, running.iter().map(|running| &running.service));
-        Self { verdicts, unchecked, advisories: scan.sources.clone() }
+        Self { verdicts, unchecked, advisories: scan.sources.clone(), versions: BTreeSet::new() }
     }
 
     /// Whether a vulnerability is open in a process.
@@ -124,11 +137,11 @@ impl Row {
     /// Its evidence, for people.
     pub fn evidence_text(&self) -> Option<String> {
         let words = self.evidence?.words();
-        Some(
-            self.obstacle
-                .as_ref()
-                .map_or_else(|| words.to_owned(), |why| format!("{words} by its patch: {why}")),
-        )
+        Some(match (&self.obstacle, self.doubt) {
+            (Some(why), _) => format!("{words} by its patch: {why}"),
+            (None, Some(doubt)) => format!("{words}; {doubt}"),
+            (None, None) => words.to_owned(),
+        })
     }
 
     fn of(scan: &Scan, service: &Service, Judged { verdict, file, finding }: Judged<'_>) -> Self {
@@ -149,6 +162,7 @@ impl Row {
             verdict,
             evidence: None,
             obstacle: None,
+            doubt: None,
             process: service.name.clone(),
             pids: Vec::new(),
             path: file.path.clone(),

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use suture_fleet_api::software::{Ecosystem, SoftwareView};
+use suture_fleet_api::software::{Ecosystem, LoadedFile, Service, SoftwareView};
 use suture_host::{Failure, software};
 use suture_proposal::update::{Target, Update};
 
@@ -19,29 +19,49 @@ pub(super) fn fetch_programs(
     let is_linked = |target: &&Target| {
         target.steps.iter().any(|step| matches!(step.from.ecosystem, Ecosystem::Go | Ecosystem::Cargo))
     };
-    for target in update.targets.iter().filter(is_linked).filter(|target| supply.program(target).is_none()) {
-        let places = fleet.services.iter().flat_map(|view| {
-            let files = view.service.files.iter().filter(|file| file.build == target.build);
-            files.flat_map(|file| view.images.iter().map(|image| (image, &file.path)))
-        });
-        let mut result = Ok(());
-        for (image, path) in places {
-            voice.step(&format!("pulling {image}"));
-            result = fetch(image, path, target, &supply.pulled(target)).map_err(|why| {
-                Failure::unexpected("the program can't be taken from its image")
-                    .why(&format!("{image} can't be used: {why}"))
-                    .help(format!(
-                        "log in to the registry, as with `docker login`, or copy the program to {}",
-                        supply.place(target.name()).display()
-                    ))
-            });
-            if result.is_ok() {
-                break;
-            }
-        }
-        result?;
+    update.targets.iter().filter(is_linked).try_for_each(|target| fetch_program(target, fleet, supply, voice))
+}
+
+/// The scan needs the Go programs that don't record their versions. A failure leaves their gaps.
+pub(super) fn fetch_checkouts(
+    services: &[&Service],
+    fleet: &SoftwareView,
+    supply: &Supply,
+    voice: &dyn Voice,
+) {
+    let is_checkout = |file: &&LoadedFile| {
+        !file.gaps.is_empty() && file.components.iter().any(|part| part.ecosystem == Ecosystem::Go)
+    };
+    for file in services.iter().filter_map(|service| service.files.first()).filter(is_checkout) {
+        let target = Target { path: file.path.clone(), build: file.build.clone(), steps: Vec::new() };
+        fetch_program(&target, fleet, supply, voice)
+            .unwrap_or_else(|failure| voice.note(&failure.in_one_line()));
     }
-    Ok(())
+}
+
+fn fetch_program(
+    target: &Target,
+    fleet: &SoftwareView,
+    supply: &Supply,
+    voice: &dyn Voice,
+) -> Result<(), Failure> {
+    let places = fleet.services.iter().flat_map(|view| {
+        let files = view.service.files.iter().filter(|file| file.build == target.build);
+        files.flat_map(|file| view.images.iter().map(|image| (image, &file.path)))
+    });
+    let mut result = Ok(());
+    for (image, path) in places.take_while(|_| supply.program(target).is_none()) {
+        voice.step(&format!("pulling {image}"));
+        result = fetch(image, path, target, &supply.pulled(target)).map_err(|why| {
+            Failure::unexpected("the program can't be taken from its image")
+                .why(&format!("{image} can't be used: {why}"))
+                .help(format!(
+                    "log in to the registry, as with `docker login`, or copy the program to {}",
+                    supply.place(target.name()).display()
+                ))
+        });
+    }
+    result
 }
 
 fn fetch(image: &str, path: &str, target: &Target, to: &Path) -> Result<(), Box<dyn std::error::Error>> {

@@ -1,6 +1,6 @@
 //! `suture propose`: builds an update for each build of the fleet, rehearses it, signs it and uploads it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
@@ -17,11 +17,13 @@ use suture_proposal::Authorship;
 use suture_proposal::advisories::Advisories;
 use suture_proposal::bundle::{Made, Opened};
 use suture_proposal::plan::{Nodes, Plan};
+use suture_proposal::restart::Rebuild;
 use suture_proposal::update::{Fate, Fates, Update, ported};
 use suture_text::page::listed;
 use suture_transport::OperatorClient;
 use suture_trust::{Digest, Kind, Role};
 
+use super::images::fetch_checkouts;
 use super::member::Member;
 use crate::machine::wait;
 use crate::patches::Supply;
@@ -73,6 +75,7 @@ pub struct Needs {
     pub exposure: Option<ExposureView>,
     pub(super) software: SoftwareView,
     pub(super) advisories: Advisories,
+    pub(super) rebuilds: BTreeMap<String, Rebuild>,
     /// All updates of the scan.
     pub(super) offered: Vec<Update>,
     /// The names of the daemons that were asked for, if any.
@@ -271,8 +274,12 @@ impl Member<'_> {
         let all: Vec<&Service> = software.services.iter().map(|own| &own.service).collect();
         let named: Vec<_> =
             all.iter().copied().filter(|service| word.is_some_and(|word| service.is_called(word))).collect();
-        let Scanned { scan, mut updates, advisories } =
+        fetch_checkouts(if named.is_empty() { &all } else { &named }, &software, &terms.supply, self.voice);
+        let Scanned { scan, mut updates, advisories, rebuilds, versions } =
             scanner.scan(&all, &terms.supply, Data::Refreshed, self.voice);
+        for found in &versions {
+            self.voice.step(&found.to_string());
+        }
         let mut unchecked =
             Unchecked::of(&scan, if named.is_empty() { &all } else { &named }.iter().copied());
         for node in &software.unlisted {
@@ -326,6 +333,7 @@ impl Member<'_> {
             exposure: None,
             software,
             advisories,
+            rebuilds,
             offered,
             named,
         })

@@ -52,6 +52,7 @@ fn planners<'n>(
             ecosystem,
             advisories,
             updates,
+            rebuilds: &needs.rebuilds,
             open,
             patched: patched.clone(),
             leaves_line: terms.supply.new_releases,

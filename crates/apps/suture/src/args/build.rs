@@ -189,7 +189,7 @@ impl BuildArgs {
             None if self.modules.is_empty() => ProjectFix::Patches(self.patch.clone()),
             None => ProjectFix::Modules { changes: self.modules.clone(), only: self.only.clone() },
         };
-        Project { source, run, artifact, running, fix }
+        Project { source, run, artifact, running, versions: std::collections::BTreeMap::new(), fix }
     }
 
     fn package(&self) -> Package {

@@ -36,12 +36,14 @@ scenarios! {
     fix_beside_a_user
     fix_debian_package
     fix_foreign_links
+    fix_go_checkout
     fix_go_dependency
     fix_go_module
     fix_go_one_build
     fix_go_one_by_one
     fix_go_evidence
     fix_go_parked
+    fix_go_parts
     fix_go_recipes
     fix_go_tests
     fix_jar_one_by_one

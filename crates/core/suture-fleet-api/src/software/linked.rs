@@ -46,8 +46,13 @@ impl LinkedNames {
         let prefix = format!("{module}/");
         let next = self.packages.range(prefix.clone()..).next();
         if !self.packages.contains(module) && !next.is_some_and(|package| package.starts_with(&prefix)) {
-            self.digests.push(digest(module, FOLDED));
+            self.add_unknown(module);
         }
+    }
+
+    /// Notes a module of which the program may have any code.
+    pub fn add_unknown(&mut self, module: &str) {
+        self.digests.push(digest(module, FOLDED));
     }
 
     /// How many names were added.

@@ -156,6 +156,31 @@ pub(crate) fn is_call(code: &[u8], field: usize) -> bool {
     matches!(code.get(..field), Some([.., 0xe8 | 0xe9]))
 }
 
+/// The addresses that code may call, jump to or take. Most are no real ones, because it is not decoded.
+pub(crate) fn possible_targets(code: &[u8], address: u64) -> impl Iterator<Item = u64> {
+    let distances = code.windows(4).map(|field| i32::from_le_bytes([field[0], field[1], field[2], field[3]]));
+    (address + 4..).zip(distances).map(|(end, distance)| end.wrapping_add_signed(distance.into()))
+}
+
+/// The fields that hold the place of the goroutine in thread-local storage.
+pub(crate) fn thread_offsets(code: &[u8]) -> Vec<usize> {
+    let (mut fields, mut loaded) = (Vec::new(), [None; 16]);
+    for own in instructions(code, 0) {
+        let end = own.next_ip() as usize;
+        if own.segment_prefix() == Register::FS {
+            // Position-independent code has the offset in a register.
+            fields.extend(match own.memory_base() {
+                Register::None => Some(end - if own.op1_kind() == OpKind::Immediate32to64 { 8 } else { 4 }),
+                base => loaded.get_mut(base.number()).and_then(Option::take),
+            });
+        } else if own.mnemonic() == Mnemonic::Mov && own.op0_register().is_gpr64() {
+            loaded[own.op0_register().number()] =
+                (own.op1_kind() == OpKind::Immediate32to64).then(|| end - 4);
+        }
+    }
+    fields
+}
+
 /// For each call: its field if it is direct, and how many addresses in the frame were taken since the last call.
 pub(crate) fn frame_addresses(code: &[u8]) -> Vec<(Option<usize>, usize)> {
     let (mut calls, mut count) = (Vec::new(), 0);
@@ -229,6 +254,14 @@ pub(crate) fn operand_addresses(code: &[u8], address: u64) -> impl Iterator<Item
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn both_forms_of_thread_local_access_are_found() {
+        let fixed = [0x64, 0x4c, 0x8b, 0x34, 0x25, 0xf8, 0xff, 0xff, 0xff];
+        let movable = [0x49, 0xc7, 0xc6, 0xf8, 0xff, 0xff, 0xff, 0x90, 0x64, 0x4d, 0x8b, 0x36];
+        assert_eq!(thread_offsets(&[&fixed[..], &movable].concat()), [5, 12]);
+        assert!(thread_offsets(&movable[..8]).is_empty());
+    }
 
     #[test]
     fn a_jump_backwards_is_no_loop_unless_it_comes_again() {

@@ -7,10 +7,9 @@
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
-use suture_delta::model::JUMP_LEN;
 use suture_diff::Options;
 
-use crate::arch::{self, Jump, Trampoline};
+use crate::arch::Jump;
 use crate::link_map::{Form, Id, Kind};
 use crate::module::ARGUMENTS;
 use crate::names;
@@ -35,7 +34,7 @@ pub(crate) enum Apart {
 }
 
 impl Apart {
-    pub(super) fn cause(self) -> &'static str {
+    pub(crate) fn cause(self) -> &'static str {
         match self {
             Self::Signature => "has another signature",
             Self::Dictionary => "is generic, and its callers pass other dictionaries",
@@ -200,7 +199,7 @@ impl<'p, 'd> Pairs<'p, 'd> {
             () if !(symbol.is_named || is_alone && self.is_made_alike(pair.old, 0)) => Some(Apart::Captures),
             () if !self.has_same_signature(pair) => Some(Apart::Signature),
             () if has_other_dictionary && symbol.name.contains("[go.shape.") => Some(Apart::Dictionary),
-            () if self.trampoline(pair.old, Jump::default()).is_none() => Some(Apart::Entry),
+            () if self.old.trampoline(pair.old, Jump::default()).is_none() => Some(Apart::Entry),
             () if options.unredirected.contains(symbol.name) => Some(Apart::Callers),
             () => None,
         }
@@ -239,18 +238,6 @@ impl<'p, 'd> Pairs<'p, 'd> {
             })
     }
 
-    /// The trampoline for a function of the old build, if its first bytes can become a jump.
-    pub(crate) fn trampoline(&self, old: Id, jump: Jump) -> Option<Trampoline> {
-        let symbol = self.old.symbol(old);
-        let code = self.old.bytes(symbol);
-        let behind =
-            self.old.build.read(symbol.address, JUMP_LEN as u64)?.get(code.len()..).unwrap_or_default();
-        // Two writes would be needed across pages, but functions are aligned.
-        let has_room = behind.iter().all(|byte| *byte == arch::PADDING) && symbol.address.is_multiple_of(8);
-        let is_open = has_room && self.old.function(old).is_some();
-        Trampoline::of(code, symbol.address, jump).filter(|_| is_open)
-    }
-
     fn is_redirected(&self, pair: &Pair) -> bool {
         pair.differs && pair.apart.is_none() && self.new.symbol(pair.new).kind == Kind::Function
     }
@@ -284,7 +271,7 @@ impl<'p, 'd> Pairs<'p, 'd> {
 
     /// Why a function of the old build is neither in the new one nor redirected. `Some(None)` if it has no partner.
     #[expect(clippy::option_option, reason = "three cases with two callers")]
-    pub(super) fn left_behind(&self, old: Id) -> Option<Option<Apart>> {
+    pub(crate) fn left_behind(&self, old: Id) -> Option<Option<Apart>> {
         let pairs = || self.of_old[old as usize].iter().map(|at| &self.all[*at]);
         let apart = pairs().filter(|pair| !pair.is_tried).find_map(|pair| pair.apart);
         (apart.is_some() || pairs().all(|pair| pair.apart.is_some())).then_some(apart)

@@ -9,7 +9,7 @@ use suture_diff::{DataAction, Options};
 use super::RESTART;
 use super::pairs::Pairs;
 use crate::link_map::{Id, Kind};
-use crate::{names, stamps};
+use crate::{module, names};
 
 /// Whether the name of a variable says that it only describes a build.
 fn is_stamp(name: &str) -> bool {
@@ -100,7 +100,7 @@ impl Variables {
             };
             let sides = [(old, old.symbol(before)), (new, new.symbol(after))];
             let [was, is] = sides
-                .map(|(program, symbol)| stamps::text(program.build, symbol.address).unwrap_or_default());
+                .map(|(program, symbol)| module::text(program.build, symbol.address).unwrap_or_default());
             if was == is || sides.iter().all(|(_, symbol)| symbol.kind != Kind::Foreign) {
                 continue;
             }

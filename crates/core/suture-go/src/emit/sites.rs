@@ -34,7 +34,7 @@ impl Emitter<'_, '_> {
         let jump = self.jump(before);
         let mut trampoline = running
             .map(|_| Trampoline::over_base(jump))
-            .or_else(|| self.changes.pairs.trampoline(before, jump))
+            .or_else(|| self.old.trampoline(before, jump))
             .ok_or_else(damaged)?;
         let adapter = trampoline.add_adapter(jump);
         let name = format!("suture.trampoline.{}", symbol.name);

@@ -77,7 +77,10 @@ pub(super) fn lacking<'a>(stripped: &Build<'_>, whole: &'a [u8]) -> Option<Vec<A
 
 /// The file gets the sections, new section names and a new section table at its end.
 pub(super) fn append(file: &[u8], sections: Vec<Added<'_>>) -> Option<Vec<u8>> {
-    let (mut headers, mut result) = (table(file)?.to_vec(), file.to_vec());
+    // Growing would double a file of several hundred megabytes.
+    let room = sections.iter().map(|section| section.content.len()).sum::<usize>() + (1 << 16);
+    let (mut headers, mut result) = (table(file)?.to_vec(), Vec::with_capacity(file.len() + room));
+    result.extend(file);
     let mut place = |header: &mut [u8; HEADER_LEN], bytes: &[u8]| {
         result.resize(result.len().next_multiple_of(8), 0);
         header[OFFSET..][..8].copy_from_slice(&(result.len() as u64).to_le_bytes());

@@ -11,9 +11,9 @@ use suture_elf::{Build, SymbolKind};
 use super::archive::{Definition, Meant, Objects, Relocation};
 use super::interfaces::Calls;
 use super::{Form, Id, Kind, LinkMap, Reference, Symbol};
-use crate::bytes::{Reader, equal_outside};
+use crate::bytes::equal_outside;
 use crate::error::GoError;
-use crate::module::{self, INLINE_TREE, Module, NONE};
+use crate::module::{INLINE_TREE, Module};
 use crate::names;
 
 /// The first bytes of a type hold its size, kind and hash.
@@ -250,20 +250,15 @@ impl<'d> Tracer<'_, 'd> {
 
     /// The address of the target of a field. `None` if the linker has left the target out.
     fn linked(&self, field: u64, form: Form, relocation: Relocation) -> Option<u64> {
-        let word = || Reader(self.build.read(field, 4)?).u32();
-        let offset =
-            || word().filter(|word| *word != NONE && !(relocation.is_weak && *word == 0)).map(u64::from);
-        let value = match form {
-            Form::Address => {
-                module::pointer(self.build, field).filter(|value| *value != 0 || !relocation.is_weak)?
+        let value = self.module.linked(self.build, field, form)?;
+        let is_zero = match form {
+            Form::Address => value == 0,
+            Form::FromText | Form::FromTypes | Form::FromConstants => {
+                self.build.read(field, 4) == Some(&[0; 4])
             }
-            Form::Address32 | Form::FunctionData => word()?.into(),
-            Form::Relative => (field + 4).wrapping_add_signed(word()?.cast_signed().into()),
-            Form::FromText => self.module.text.wrapping_add(offset()?),
-            Form::FromTypes => self.module.types.start.wrapping_add(offset()?),
-            Form::FromConstants => self.module.constants.wrapping_add(offset()?),
+            Form::Address32 | Form::FunctionData | Form::Relative => false,
         };
-        Some(value.wrapping_sub(relocation.addend.cast_unsigned()))
+        (!relocation.is_weak || !is_zero).then(|| value.wrapping_sub(relocation.addend.cast_unsigned()))
     }
 
     fn locate(&mut self, meant: &Meant<'_, 'd>, address: u64, is_function_data: bool) -> Option<Id> {

@@ -32,6 +32,7 @@ fn changes(ecosystem: Ecosystem, jars: &[&[&str]], fixes: &[[&str; 3]], patched:
         ecosystem,
         advisories: &advisories,
         updates: &[],
+        rebuilds: &[].into(),
         open: ["CVE-2099-1000".into()].into(),
         patched: patched.iter().map(|id| (*id).into()).collect(),
         leaves_line: false,

@@ -1,5 +1,7 @@
 //! Why a Go program can't be built from what it records.
 
+use std::collections::BTreeMap;
+
 use thiserror::Error;
 
 /// An obstacle in the record of a Go program, or in one of its modules.
@@ -12,6 +14,10 @@ pub enum GoError {
     DoubtfulSetting { name: String, command: String },
     #[error("the running program has taken {} from a directory, so Go can't fetch it", module.escape_debug())]
     FromDirectory { module: String, revision: Option<String> },
+    #[error("the running program is too large to link for each trial")]
+    Large,
+    #[error("{}", obstacles.iter().map(|(symbol, why)| explained(symbol, why)).collect::<Vec<_>>().join("; "))]
+    Unavailable { obstacles: BTreeMap<String, String> },
     #[error("the running program has no code of {module}")]
     NotLinked { module: String },
     #[error("the running program doesn't record its version of {module}")]
@@ -32,6 +38,13 @@ pub enum GoError {
     NoNamespace,
 }
 
+/// An obstacle with its symbol, or with its package and a dot.
+pub(crate) fn explained(symbol: &str, why: &str) -> String {
+    let text =
+        if symbol.is_empty() { why.to_owned() } else { format!("`{}`: {why}", symbol.trim_end_matches('.')) };
+    suture_text::page::clean(&text)
+}
+
 impl GoError {
     pub(super) fn help(&self) -> String {
         match self {
@@ -41,6 +54,7 @@ impl GoError {
                 let at = revision.as_ref().map(|own| format!(" at the revision {}", own.escape_debug()));
                 format!("give its tree{} with --source, and changes of that tree with --patch", at.unwrap_or_default())
             }
+            Self::Large | Self::Unavailable { .. } => "give the program's source tree with --source, or deploy a fixed release".to_owned(),
             Self::NotLinked { .. } => "`go version -m FILE` lists its modules; the standard library is `std`".to_owned(),
             Self::NoVersion { module } => format!("name both versions, as {module}@FROM..TO"),
             Self::NoModule { .. } => "check the name, and that `go` is 1.21 or later and reaches a module proxy".to_owned(),

@@ -129,9 +129,16 @@ impl Ports for GoFixes<'_> {
         }
         let builds = match &mut self.builds {
             Some(builds) => builds,
-            none => none.insert(Builds::start_sandboxed(self.order, &fix.diff, &mut |stage| {
-                on_step(&stage.to_string());
-            })?),
+            none => {
+                let modules = self.candidates.iter().map(|candidate| candidate.module.clone()).collect();
+                let builds = Builds::start_with_parts(self.order, &fix.diff, modules, &mut |stage| {
+                    on_step(&stage.to_string());
+                })?;
+                if let Some(why) = &builds.why_partial {
+                    on_step(&format!("only the packages that the fixes need are rebuilt, because {why}"));
+                }
+                none.insert(builds)
+            }
         };
         on_step(&format!("building with {}", counted(trial.len(), "change")));
         let pair = builds.with(&fix.diff, &mut |_| ());

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use semver::Version;
+use suture_elf::runtime::GoModuleVersion;
 use suture_os::command::{Leftovers, Run};
 
 use crate::error::{BuildError, GoError};
@@ -18,7 +19,12 @@ use crate::wrappers::quoted;
 
 /// The name of the standard library, whose versions are those of the toolchain.
 pub(crate) const STANDARD: &str = "std";
+/// `go.mod` requires this version of a module that exists only as a replacement.
+pub(crate) const NO_VERSION: &str = "-00010101000000-000000000000";
 const FETCH_TIMEOUT: Duration = Duration::from_mins(30);
+
+/// A module of a program, with its replacement.
+pub(crate) type Linked<'d> = (GoModuleVersion<'d>, Option<GoModuleVersion<'d>>);
 
 /// Whether a text can be the path or the version of a module. It is then no option, and leaves no directory.
 pub(crate) fn is_path(text: &str) -> bool {
@@ -29,13 +35,38 @@ pub(crate) fn is_path(text: &str) -> bool {
     text.split('/').all(is_part)
 }
 
+/// Whether a recorded version names something published. A checkout without tags, such as that of a packager's recipes, gets one that doesn't.
+pub(crate) fn is_release(version: &str, is_of_checkout: bool) -> bool {
+    let is_untagged = is_of_checkout && version.contains(".0.0-20");
+    version.starts_with('v')
+        && is_path(version)
+        && !version.ends_with(NO_VERSION)
+        && !version.ends_with("dirty")
+        && !is_untagged
+}
+
+/// The module that has a package, and the package's directory in it.
+pub(crate) fn owner<'m, 'p>(modules: &[Linked<'m>], package: &'p str) -> Option<(&'m str, &'p str)> {
+    let inside = |(module, _): &Linked<'m>| {
+        let rest = package.strip_prefix(module.path)?;
+        Some((module.path, if rest.is_empty() { rest } else { rest.strip_prefix('/')? }))
+    };
+    modules.iter().filter_map(inside).max_by_key(|(module, _)| module.len())
+}
+
+/// The user's `GOFLAGS` without those that choose modules or files. An empty value would let the saved ones apply.
+pub(crate) fn download_flags() -> &'static str {
+    let flags = std::env::var("GOFLAGS").unwrap_or_default();
+    if flags.split(' ').any(|flag| flag == "-modcacherw") { "-modcacherw" } else { "-modcacherw=false" }
+}
+
 /// Has Go fetch a module, and returns its directory.
 pub(crate) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> {
     let name = format!("{module}@{version}");
     let failed =
         |said: &dyn std::fmt::Display| GoError::NoModule { name: name.clone(), said: said.to_string() };
     let mut go = crate::sandbox::downloader("go");
-    go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off")]);
+    go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off"), ("GOFLAGS", download_flags())]);
     if module == STANDARD {
         go.env("GOTOOLCHAIN", version).args(["env", "-json", "GOROOT", "GOVERSION"]);
     } else {
@@ -84,7 +115,7 @@ pub(super) fn previous(module: &str, version: &Version) -> Result<Option<Version
     }
     let name = format!("{module}@v{version}");
     let mut go = crate::sandbox::downloader("go");
-    go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off")]);
+    go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off"), ("GOFLAGS", download_flags())]);
     let run = Run::start(go.args(["list", "-m", "-versions", "--", &name]), FETCH_TIMEOUT, Leftovers::Kill);
     let run =
         run.and_then(Run::succeed).map_err(|why| GoError::NoModule { name, said: format!("`go` {why}") })?;
@@ -97,7 +128,7 @@ pub(super) fn previous(module: &str, version: &Version) -> Result<Option<Version
 }
 
 /// The modules whose files a fix names, each with its version.
-fn named_in(fix: &[u8]) -> BTreeSet<(String, String)> {
+pub(crate) fn named_in(fix: &[u8]) -> BTreeSet<(String, String)> {
     let module = |line: &str| {
         let (_, file) = line.strip_prefix("+++ ").or_else(|| line.strip_prefix("--- "))?.split_once('/')?;
         let (module, rest) = file.split_once('@')?;

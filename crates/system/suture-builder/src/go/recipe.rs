@@ -5,8 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use suture_elf::Build;
-use suture_elf::runtime::GoBuildInfo;
+use suture_elf::runtime::{GoBuildInfo, GoModuleVersion};
+use suture_go::FunctionTable;
 
+use super::findings::{Findings, Key};
+use super::flags::is_allowed;
+use super::modules::{Linked, is_path, is_release};
 use crate::error::{BuildError, GoError};
 use crate::wrappers::quoted;
 
@@ -26,15 +30,19 @@ const FLAGS: [&str; 6] = ["-asmflags", "-buildmode", "-gcflags", "-ldflags", "-t
 const FROM_FILES: &str = "command-line-arguments";
 /// The first line of a written `go.mod`.
 pub(crate) const MODULE: &str = "module twin\n";
+/// The generated main package of a partial twin.
+pub(crate) const PARTS: &str = "suture-parts";
 
 /// How a Go program was built.
 #[derive(Debug, Clone, Copy)]
 pub struct Recipe<'d> {
+    pub(crate) program: &'d [u8],
     pub(crate) info: GoBuildInfo<'d>,
+    pub(crate) findings: Findings<'d>,
     /// The linker's options for what the file lacks. In older versions, they move its tables.
     stripping: [Option<&'static str>; 2],
-    /// The runtime's table of functions, which has the names of the source files.
-    table: &'d [u8],
+    is_static: bool,
+    pub(crate) table: Option<FunctionTable<'d>>,
 }
 
 impl<'d> Recipe<'d> {
@@ -46,80 +54,187 @@ impl<'d> Recipe<'d> {
             (false, _) => Some("-s -w"),
             (true, has_types) => (!has_types).then_some("-w"),
         };
-        let stripping = [stripping, (!has(&[".note.go.buildid"])).then_some("-buildid=")];
-        let is_module = |info: &GoBuildInfo<'_>| {
-            info.package() == Some(FROM_FILES)
-                || info.package().is_some_and(super::modules::is_path) && !info.module_versions().is_empty()
-        };
+        let has_package = |info: &GoBuildInfo<'_>| info.package().is_some_and(is_path);
         Ok(Self {
-            info: GoBuildInfo::of_build(&build).filter(is_module).ok_or(GoError::NoRecord)?,
-            stripping,
-            table: [".gopclntab", ".data.rel.ro.gopclntab"]
-                .iter()
-                .find_map(|name| build.section(name))
-                .map_or(&[], |section| section.data),
+            program,
+            info: GoBuildInfo::of_build(&build).filter(has_package).ok_or(GoError::NoRecord)?,
+            findings: Findings::default(),
+            stripping: [stripping, (!has(&[".note.go.buildid"])).then_some("-buildid=")],
+            is_static: !build.is_dynamic(),
+            table: FunctionTable::of(&build),
         })
+    }
+
+    /// The same with the result of [`Self::find`].
+    #[must_use]
+    pub fn with(self, findings: &'d str) -> Self {
+        Self { findings: Findings(findings), ..self }
+    }
+
+    /// The same with the findings that a derived command has.
+    #[must_use]
+    pub fn as_in(self, command: &'d str) -> Self {
+        Self { findings: Findings::of_command(command), ..self }
+    }
+
+    /// Whether a module is the main one. A program from a list of files has it among the others.
+    pub(crate) fn is_main(&self, module: &str) -> bool {
+        let mut all = self.info.module_versions().into_iter();
+        let main = all.find(|(own, replacement)| {
+            !self.is_from_files() || own.version == "(devel)" && replacement.is_none()
+        });
+        main.is_some_and(|(main, _)| main.path == module)
+    }
+
+    /// The modules that came from directories, the main one first, each with the version that the record claims.
+    pub(crate) fn local_modules(&self) -> Vec<GoModuleVersion<'d>> {
+        let is_local = |(required, replacement): &Linked<'_>| {
+            let used = replacement.unwrap_or(*required);
+            is_path(required.path)
+                && used.sum.is_empty()
+                && (!is_release(used.version, false)
+                    || !self.is_from_files()
+                        && self.info.modules.contains(&format!("\nmod\t{}\t", used.path)))
+        };
+        let mut all: Vec<_> =
+            self.info.module_versions().into_iter().filter(is_local).map(|(required, _)| required).collect();
+        all.sort_by_key(|module| !self.is_main(module.path));
+        all
+    }
+
+    /// Its modules with the versions that were found. One that stays unknown has no version.
+    pub(crate) fn modules(&self) -> Vec<Linked<'d>> {
+        let local = self.local_modules();
+        let found = |(required, replacement): Linked<'d>| {
+            let version = match self.findings.version(required.path) {
+                _ if !local.contains(&required) => return (required, replacement),
+                None if replacement.is_some() => return (required, replacement),
+                None => Some(required.version).filter(|version| is_release(version, true)),
+                version => version,
+            };
+            (GoModuleVersion { version: version.unwrap_or("(devel)"), ..required }, None)
+        };
+        self.info.module_versions().into_iter().map(found).collect()
+    }
+
+    /// Why the published modules can't give the whole program.
+    pub(crate) fn lacks_source(&self) -> Option<GoError> {
+        let revision = self.info.setting("vcs.revision").map(str::to_owned);
+        let mut all = self.modules().into_iter();
+        if self.is_from_files() && self.findings.get(Key::Main).is_none() {
+            return Some(GoError::FromDirectory { module: "its main package".to_owned(), revision: None });
+        } else if all.len() == 0 {
+            return Some(GoError::NoRecord);
+        }
+        let (module, _) =
+            all.find(|(required, replacement)| !is_release(replacement.unwrap_or(*required).version, false))?;
+        Some(GoError::FromDirectory { module: module.path.to_owned(), revision })
+    }
+
+    /// Whether its published modules and its record can give the identical file, as after `go install`.
+    pub(crate) fn is_repeatable(&self) -> bool {
+        let all = self.info.module_versions();
+        !self.is_from_files()
+            && self.findings.get(Key::Parts).is_none()
+            && !all.is_empty()
+            && all.iter().all(|(required, replacement)| !replacement.unwrap_or(*required).sum.is_empty())
+            && self.settings().all(|(name, value)| is_allowed(name, &value))
     }
 
     /// The file that [`Self::command`] makes.
     pub fn artifact(&self) -> PathBuf {
         let is_major =
             |part: &&str| part.strip_prefix('v').is_some_and(|number| number.parse::<u32>().is_ok());
-        self.info
-            .package()
-            .unwrap_or_default()
-            .rsplit('/')
-            .find(|part| !is_major(part) && *part != FROM_FILES)
-            .unwrap_or("program")
-            .into()
+        let mut parts = self.info.package().unwrap_or_default().rsplit('/');
+        let name = parts.find(|part| !is_major(part) && *part != FROM_FILES).unwrap_or("program");
+        Path::new(self.findings.get(Key::Into).unwrap_or_default()).join(name)
+    }
+
+    /// The recorded variables and flags.
+    fn settings(&self) -> impl Iterator<Item = (&'d str, String)> + use<'d> {
+        let info = self.info;
+        let named =
+            move |names: &'static [&str]| info.settings().filter(move |(name, _)| names.contains(name));
+        named(&VARIABLES).chain(named(&FLAGS)).map(|(name, value)| (name, as_given(name, &unquoted(value))))
     }
 
     /// The command, for the tree of its main module or for one that [`Self::write_tree`] has made.
     pub fn command(&self, has_own_tree: bool) -> Result<String, BuildError> {
-        self.stamped_command(has_own_tree, &[])
+        if has_own_tree && !self.is_from_files() && self.info.module_versions().is_empty() {
+            return Err(GoError::NoRecord.into());
+        } else if has_own_tree || self.is_repeatable() {
+            return self.stamped_command(has_own_tree, &[]);
+        }
+        // The twin is proven function by function, so its paths and the options of the program's link don't matter.
+        let unchecked =
+            if super::versions::minor(self.info.toolchain()) >= 23 { " -checklinkname=0" } else { "" };
+        Ok(format!("{} -ldflags='-compressdwarf=false{unchecked}' {}", self.go("build")?, self.operands()))
     }
 
-    /// The same, with values for string variables that the program doesn't record.
+    /// A command of `go` with the settings that change Go code, and with no paths in the result.
+    pub(crate) fn go(&self, command: &str) -> Result<String, BuildError> {
+        let is_of_link = |name: &str| ["-ldflags", "-trimpath"].contains(&name);
+        let kept = self.settings().filter(|(name, value)| {
+            !is_of_link(name) && (!name.starts_with("CGO_") || is_allowed(name, value))
+        });
+        self.line(&format!("{command} -buildvcs=false -mod=mod -trimpath"), kept.collect(), "")
+    }
+
+    /// The command that repeats the link too, with values for string variables that the program doesn't record.
     pub(crate) fn stamped_command(
         &self,
         has_own_tree: bool,
         stamps: &[(String, String)],
     ) -> Result<String, BuildError> {
-        let settings = |names: &'static [&str]| {
-            let named = self.info.settings().filter(move |(name, _)| names.contains(name));
-            named.map(|(name, value)| (name, as_given(name, &unquoted(value))))
-        };
-        let word = |(name, value): (&str, String)| format!("{name}={}", plain_or_quoted(&value));
-        let toolchain = ("GOTOOLCHAIN", self.info.toolchain().to_owned());
-        let mut words = vec![word(toolchain.clone())];
-        words.extend(settings(&VARIABLES).map(word));
-        words.push(format!("go build -buildvcs={}", self.info.setting("vcs").is_some()));
-        words.extend((!has_own_tree).then(|| "-mod=mod".to_owned()));
-        words.extend(settings(&FLAGS).map(word));
         // With -trimpath, Go doesn't record the linker's options.
         let stamps = stamps.iter().map(|(name, value)| {
             let quote = if value.contains('"') { '\'' } else { '"' };
             format!("-X {quote}{name}={value}{quote}")
         });
-        let options: Vec<_> = self.stripping.into_iter().flatten().map(str::to_owned).chain(stamps).collect();
+        let is_static = self.is_static
+            && !has_own_tree
+            && !self.is_repeatable()
+            && self.info.setting("CGO_ENABLED") == Some("1");
+        let fixed = self.stripping.into_iter().flatten().chain(is_static.then_some("-extldflags=-static"));
+        let options: Vec<_> = fixed.map(str::to_owned).chain(stamps).collect();
         let is_unrecorded =
             self.info.setting("-trimpath").is_some() && self.info.setting("-ldflags").is_none();
         let unrecorded = (is_unrecorded && !options.is_empty()).then(|| ("-ldflags", options.join(" ")));
-        words.extend(unrecorded.clone().map(word));
-        let artifact = plain_or_quoted(&self.artifact().to_string_lossy());
-        let command = format!("{} -o {artifact} {}", words.join(" "), self.quoted_arguments());
-        let mut recorded = settings(&VARIABLES).chain(settings(&FLAGS)).chain([toolchain]).chain(unrecorded);
-        match recorded.find(|(name, value)| !super::flags::is_allowed(name, value)) {
-            Some((name, _)) => Err(GoError::DoubtfulSetting { name: name.to_owned(), command }.into()),
+        let mode = if has_own_tree { "" } else { " -mod=mod" };
+        let command = format!("build -buildvcs={}{mode}", self.info.setting("vcs").is_some());
+        self.line(&command, self.settings().chain(unrecorded).collect(), &format!(" {}", self.operands()))
+    }
+
+    fn line(
+        &self,
+        command: &str,
+        mut settings: Vec<(&str, String)>,
+        end: &str,
+    ) -> Result<String, BuildError> {
+        settings.insert(0, ("GOTOOLCHAIN", self.info.toolchain().to_owned()));
+        let words = |are_flags: bool| {
+            let chosen = settings.iter().filter(move |(name, _)| name.starts_with('-') == are_flags);
+            chosen.map(|(name, value)| format!("{name}={}", plain_or_quoted(value)))
+        };
+        let command =
+            words(false).chain([format!("go {command}")]).chain(words(true)).collect::<Vec<_>>().join(" ")
+                + end;
+        match settings.iter().find(|(name, value)| !is_allowed(name, value)) {
+            Some((name, _)) => Err(GoError::DoubtfulSetting { name: (*name).to_owned(), command }.into()),
             None => Ok(command),
         }
+    }
+
+    fn operands(&self) -> String {
+        let artifact = plain_or_quoted(&self.artifact().to_string_lossy());
+        format!("-o {artifact} {}{}", self.quoted_arguments(), self.findings.comment())
     }
 
     /// The variables that select the toolchain and the files of a package.
     pub(crate) fn variables(&self) -> Result<Vec<String>, BuildError> {
         let recorded =
             self.info.settings().filter(|(name, _)| VARIABLES.contains(name) && !name.ends_with("FLAGS"));
-        let word = |(name, value)| super::flags::is_allowed(name, value).then(|| format!("{name}={value}"));
+        let word = |(name, value)| is_allowed(name, value).then(|| format!("{name}={value}"));
         Ok(recorded
             .chain([("GOTOOLCHAIN", self.info.toolchain())])
             .map(word)
@@ -129,7 +244,35 @@ impl<'d> Recipe<'d> {
 
     /// The source files that have code, in the order of the linker.
     fn files(&self) -> impl Iterator<Item = &'d str> {
-        self.table.split(|byte| *byte == 0).filter(|name| name.ends_with(b".go")).flat_map(str::from_utf8)
+        self.table
+            .into_iter()
+            .flat_map(|table| table.files())
+            .filter(|name| Path::new(name).extension().is_some_and(|end| end == "go"))
+    }
+
+    /// Where the toolchain and the module cache lay during a build without `-trimpath`.
+    pub(crate) fn toolchain_directories(&self) -> [Option<&'d Path>; 2] {
+        let absolute = || self.files().filter(|file| file.starts_with('/'));
+        let root = absolute().find_map(|file| file.strip_suffix("/src/runtime/proc.go"));
+        let modules = self
+            .info
+            .module_versions()
+            .into_iter()
+            .map(|(required, replacement)| replacement.unwrap_or(required));
+        let cache = modules.filter(|used| !used.sum.is_empty()).find_map(|used| {
+            // The cache writes `A` as `!a`.
+            let escaped = |letter: char| {
+                if letter.is_ascii_uppercase() {
+                    format!("!{}", letter.to_ascii_lowercase())
+                } else {
+                    letter.into()
+                }
+            };
+            let directory: String =
+                format!("/{}@{}/", used.path, used.version).chars().map(escaped).collect();
+            absolute().find_map(|file| Some(file.split_once(&directory)?.0))
+        });
+        [root, cache].map(|path| path.map(Path::new))
     }
 
     /// Whether it was built from a list of files, and so has no main module.
@@ -139,7 +282,11 @@ impl<'d> Recipe<'d> {
 
     /// The main package, or the files that were named in its place. Those are linked last.
     pub(crate) fn arguments(&self) -> Vec<String> {
-        if !self.is_from_files() {
+        if self.findings.get(Key::Parts).is_some() {
+            return vec![format!("./{PARTS}")];
+        } else if let Some(package) = self.findings.get(Key::Main) {
+            return vec![package.to_owned()];
+        } else if !self.is_from_files() {
             return Vec::from_iter(self.info.package().map(str::to_owned));
         }
         let files: Vec<_> = self.files().filter_map(|file| file.rsplit_once('/')).collect();
@@ -176,12 +323,14 @@ impl<'d> Recipe<'d> {
 
     /// The command that downloads the modules of the program. It compiles nothing.
     pub(crate) fn download(&self, has_own_tree: bool) -> String {
-        let [cgo, tags] = ["CGO_ENABLED", "-tags"].map(|name| {
-            self.info.setting(name).filter(|value| super::flags::is_allowed(name, value)).unwrap_or_default()
-        });
+        let [cgo, tags] = ["CGO_ENABLED", "-tags"]
+            .map(|name| self.info.setting(name).filter(|value| is_allowed(name, value)).unwrap_or_default());
         let (work, mode) = if has_own_tree { ("", "") } else { ("GOWORK=off", "-mod=mod") };
         let package = self.quoted_arguments();
-        format!("{work} CGO_ENABLED={cgo} go list -deps -buildvcs=false {mode} -tags={tags} {package}")
+        let lenient = if self.findings.get(Key::Parts).is_some() { "-e " } else { "" };
+        format!(
+            "{work} CGO_ENABLED={cgo} go list {lenient}-deps -buildvcs=false {mode} -tags={tags} {package}"
+        )
     }
 
     /// Whether the command may compile C.
@@ -196,24 +345,22 @@ impl<'d> Recipe<'d> {
 
     /// Writes a module that requires each module of the program, in its version and with its digest.
     pub fn write_tree(&self, directory: &Path) -> Result<(), BuildError> {
-        if self.is_from_files() {
-            return Err(
-                GoError::FromDirectory { module: "its main package".to_owned(), revision: None }.into()
-            );
-        }
-        let (mut requirements, mut sums) = (self.language(), String::new());
-        for (module, replacement) in self.info.module_versions() {
-            let used = replacement.unwrap_or(module);
-            if used.sum.is_empty() {
-                let revision = self.info.setting("vcs.revision").map(str::to_owned);
-                return Err(GoError::FromDirectory { module: module.path.to_owned(), revision }.into());
-            }
+        let (mut requirements, mut sums, local) = (self.language(), String::new(), self.local_modules());
+        // For a directory that stays unknown, a partial twin tries the version that was required.
+        for (module, replacement) in self.modules().into_iter().filter(|(module, replacement)| {
+            is_release(module.version, false)
+                || replacement.is_some_and(|other| is_release(other.version, false))
+        }) {
+            let used = replacement.filter(|other| is_release(other.version, false)).unwrap_or(module);
             let _ = writeln!(requirements, "require {:?} {:?}", module.path, module.version);
-            if replacement.is_some() {
+            // No requirement could raise a module from a directory.
+            if replacement.is_some() || local.iter().any(|own| own.path == module.path) {
                 let _ =
                     writeln!(requirements, "replace {:?} => {:?} {:?}", module.path, used.path, used.version);
             }
-            let _ = writeln!(sums, "{} {} {}", used.path, used.version, used.sum);
+            if !used.sum.is_empty() {
+                let _ = writeln!(sums, "{} {} {}", used.path, used.version, used.sum);
+            }
         }
         fs::write(directory.join("go.mod"), format!("{MODULE}{requirements}"))
             .and_then(|()| fs::write(directory.join("go.sum"), sums))
@@ -265,8 +412,11 @@ mod tests {
     fn command(lines: &str) -> Result<String, String> {
         let recipe = Recipe {
             info: GoBuildInfo { version: "go1.22.1 X:arenas", modules: &format!("{HEAD}{lines}") },
+            program: &[],
+            findings: Findings::default(),
             stripping: [None; 2],
-            table: &[],
+            is_static: false,
+            table: None,
         };
         recipe.command(true).map_err(|error| error.to_string())
     }

@@ -118,7 +118,7 @@ impl Recipe<'_> {
         &self,
         changes: &[ModuleChange],
     ) -> Result<(Vec<ModuleChange>, ModuleFix), BuildError> {
-        let linked = self.info.module_versions();
+        let linked = self.modules();
         let running = |module: &str| {
             let used = linked.iter().map(|(required, replacement)| replacement.unwrap_or(*required));
             used.enumerate()
@@ -182,7 +182,7 @@ impl Recipe<'_> {
 impl ModuleFix {
     /// Adds the Go modules that only the new build links. Go has chosen their versions by the old requirements.
     pub fn add_newly_linked(&mut self, old: &[u8], new: &[u8]) -> Result<(), BuildError> {
-        let (Ok(old), Ok(new)) = (Recipe::of(old), Recipe::of(new)) else { return Ok(()) };
+        let (Ok(old), Ok(new)) = (Recipe::of(super::rebuilt(old)), Recipe::of(new)) else { return Ok(()) };
         let before = old.info.module_versions();
         for (module, replacement) in new.info.module_versions() {
             if before.iter().any(|(known, _)| known.path == module.path) {

@@ -123,7 +123,7 @@ impl Recipe<'_> {
         if module == STANDARD {
             return Ok((Some(self.info.toolchain()), format!("{STANDARD}@{}", self.info.toolchain()).into()));
         }
-        let all = self.info.module_versions();
+        let all = self.modules();
         let at = all
             .iter()
             .position(|(own, other)| own.path == module || other.is_some_and(|other| other.path == module));
@@ -135,7 +135,10 @@ impl Recipe<'_> {
             Some(source) if source.join("vendor/modules.txt").exists() => {
                 (version, Path::new("vendor").join(required.path))
             }
-            _ if used.sum.is_empty() => {
+            // The user's tree takes its own copy of a module that came from a directory.
+            _ if !is_path(used.version)
+                || source.is_some() && self.local_modules().iter().any(|own| own.path == module) =>
+            {
                 return Err(GoError::FromDirectory { module: module.to_owned(), revision: None });
             }
             _ => (version, format!("{}@{}", used.path, used.version).into()),

@@ -15,16 +15,19 @@ use sha2::{Digest as _, Sha256};
 use super::inherit;
 use crate::error::{BuildError, GoError};
 use crate::go::flags;
+use crate::go::modules::download_flags;
 use crate::interrupt::Watch;
 use crate::package::tool;
-use crate::sandbox::{Mount, Sandbox, downloader, files};
+use crate::sandbox::{self, Mount, Sandbox, downloader, files};
 use crate::scratch::Scratch;
 use crate::wrappers::{self, quoted};
 use crate::{Order, Recipe, tree};
 
-/// The user's settings that change a program, or what its build may use. Those of proxies may hold credentials.
+/// The user's settings that change a program. Those of proxies may hold credentials.
 const SETTINGS: &str = "CC CXX CGO_CFLAGS CGO_CPPFLAGS CGO_CXXFLAGS CGO_ENABLED CGO_LDFLAGS GO111MODULE GOAMD64 GOARCH \
-    GOEXPERIMENT GOFIPS140 GOFLAGS GOGC GOMAXPROCS GOMEMLIMIT GOOS GOWORK";
+    GOEXPERIMENT GOFIPS140 GOFLAGS GOOS GOWORK";
+/// Those that say what a build may use.
+const LIMITS: [&str; 3] = ["GOGC", "GOMAXPROCS", "GOMEMLIMIT"];
 /// Go trims its own cache after the same time.
 const UNUSED_MAX: Duration = Duration::from_hours(5 * 24);
 
@@ -44,6 +47,10 @@ struct Places {
 pub(super) struct Toolchain {
     places: Places,
     cache: PathBuf,
+    /// The toolchain and the module cache, each with the path that the running program names instead.
+    moved: Vec<(PathBuf, PathBuf)>,
+    /// Whether the command has all settings, so that the user's must not apply.
+    is_derived: bool,
     /// The shell command that downloads the modules.
     pub(super) download: String,
 }
@@ -75,7 +82,29 @@ impl Toolchain {
             cache(watch, scratch, order, &places).map_err(BuildError::doing("preparing Go's build cache"))?;
         let download =
             recipe.map_or_else(|| "go mod download".to_owned(), |recipe| recipe.download(has_own_tree));
-        Ok(Some(Self { places, cache, download }))
+        let is_derived = order.has_derived_command() || !has_own_tree && order.flags.is_some();
+        let recorded = recipe.filter(|recipe| is_derived && (has_own_tree || recipe.is_repeatable()));
+        let recorded = recorded.map(|recipe| recipe.toolchain_directories()).unwrap_or_default();
+        let moved =
+            [&places.goroot, &places.gomodcache].into_iter().zip(recorded).filter_map(|(here, there)| {
+                let there = there.filter(|there| {
+                    there != here && sandbox::is_free(there) && !scratch.path("").starts_with(there)
+                })?;
+                Some((here.canonicalize().ok()?, there.to_owned()))
+            });
+        Ok(Some(Self { moved: moved.collect(), places, cache, is_derived, download }))
+    }
+
+    /// A downloaded toolchain lies in the module cache, so it comes first.
+    pub(super) fn seen(&self, path: &Path) -> PathBuf {
+        let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+        let is_toolchain = |here: &Path| {
+            self.places.goroot.canonicalize().is_ok_and(|root| real.starts_with(&root) == (root == here))
+        };
+        let moved = self.moved.iter().filter(|(here, _)| is_toolchain(here));
+        let seen =
+            moved.into_iter().find_map(|(here, there)| Some(there.join(real.strip_prefix(here).ok()?)));
+        seen.map_or_else(|| path.to_owned(), |seen| seen.components().collect())
     }
 
     /// Downloads the modules of the clean copy, also those that only the patched `modules` import.
@@ -94,6 +123,7 @@ impl Toolchain {
         let mut shell = scratch.shell_at(source, &script);
         shell.env("PATH", std::env::join_paths(path).unwrap_or_default()).env_remove("GOROOT");
         shell.envs([("GOTOOLCHAIN", "local"), ("GODEBUG", "goindex=0")]);
+        shell.envs(self.is_derived.then(|| ("GOFLAGS", download_flags())));
         shell
     }
 
@@ -103,11 +133,17 @@ impl Toolchain {
         for path in [gomodcache, goroot, &program] {
             sandbox.show(path);
         }
+        for (here, there) in self.moved.iter().rev() {
+            sandbox.mount(there, Mount::ReadOnly(here.clone()));
+        }
         // The clones of private modules have the addresses of their repositories.
         if gomodcache.join("cache/vcs").exists() {
             sandbox.hide(&gomodcache.canonicalize()?.join("cache/vcs"));
+            sandbox.hide(&self.seen(&gomodcache.join("cache/vcs")));
         }
-        let is_setting = |name: &str| SETTINGS.split(' ').any(|allowed| allowed == name);
+        let is_setting = |name: &str| {
+            LIMITS.contains(&name) || !self.is_derived && SETTINGS.split(' ').any(|allowed| allowed == name)
+        };
         let saved = fs::read_to_string(goenv).unwrap_or_default();
         for (name, value) in
             saved.lines().filter_map(|line| line.split_once('=')).filter(|(name, _)| is_setting(name))
@@ -122,9 +158,12 @@ impl Toolchain {
         });
         let cache = scratch.path("gocache");
         sandbox.mount(&cache, Mount::Writable(self.cache.clone()));
-        for (name, path) in
-            [("GOROOT", goroot), ("GOPATH", gopath), ("GOMODCACHE", gomodcache), ("GOCACHE", &cache)]
-        {
+        for (name, path) in [
+            ("GOROOT", &self.seen(goroot)),
+            ("GOPATH", gopath),
+            ("GOMODCACHE", &self.seen(gomodcache)),
+            ("GOCACHE", &cache),
+        ] {
             sandbox.set(name, path);
         }
         // The download has checked each module.

@@ -9,6 +9,7 @@ use suture_delta::report::Report;
 use suture_text::page::clean;
 
 use super::search::Failure;
+use crate::error::go::explained;
 use crate::error::{BuildError, GoError, PortError};
 
 /// How compilers say that a download has failed, or that the machine has run out of space or memory.
@@ -81,6 +82,11 @@ impl Complaint {
                 let mut complaint = Self::of_compiler(place, error.to_string());
                 complaint.may_be_transient |= error.may_be_transient();
                 found.push(complaint);
+            }
+            BuildError::Go(GoError::Unavailable { obstacles }) => {
+                found.extend(
+                    obstacles.iter().map(|(symbol, why)| Self::about(symbol, explained(symbol, why))),
+                );
             }
             BuildError::Go(_) | BuildError::PatchDoesNotApply { .. } => {}
             _ => return Err(error),

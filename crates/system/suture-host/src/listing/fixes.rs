@@ -25,6 +25,8 @@ pub struct Fix {
     pub vulnerabilities: BTreeSet<String>,
     /// What was built, if `fix` or `propose` made it.
     pub record: Option<Record>,
+    /// What its analysis could not check.
+    pub doubt: Option<&'static str>,
     probed: Probed,
 }
 
@@ -138,6 +140,7 @@ impl Fix {
             deltas: deltas.collect(),
             vulnerabilities,
             record,
+            doubt: patch.facts().find_map(|facts| crate::comparison::doubt(&facts.notes)),
             probed: probed(file, patch.digest).unwrap_or_default(),
         })
     }

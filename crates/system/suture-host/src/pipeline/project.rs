@@ -19,13 +19,16 @@ pub(super) fn run(
     request: &Request,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Failure> {
-    let Project { source: own_tree, run, artifact, running: runs, fix } = project;
+    let Project { source: own_tree, run, artifact, running: runs, versions, fix } = project;
     let failed = |error| failure(&error);
     let running = runs.as_deref().map(|named| running(named, artifact.as_deref())).transpose()?;
-    let recipe = || Recipe::of(running.as_deref().unwrap_or_default());
-    let tree = Tree::of(own_tree.as_deref(), running.as_deref())?;
-    let source = tree.path();
+    let recorded = || Recipe::of(running.as_deref().unwrap_or_default());
+    let findings =
+        recorded().ok().filter(|_| run.is_none()).map(|recipe| recipe.find(versions, own_tree.as_deref()));
+    let recipe = || recorded().map(|recipe| recipe.with(findings.as_deref().unwrap_or_default()));
     let run = run.clone().map_or_else(|| recipe()?.command(own_tree.is_some()), Ok).map_err(failed)?;
+    let tree = Tree::of(own_tree.as_deref(), running.as_deref(), &run)?;
+    let source = tree.path();
     let artifact = &artifact.clone().map_or_else(|| Ok(recipe()?.artifact()), Ok).map_err(failed)?;
     observer.artifact(artifact)?;
     let order = Order {
@@ -121,7 +124,7 @@ fn module_fix(
         Err(_) if suture_builder::has_locked_crates(order.source) => {
             suture_builder::update_crates(order.source, changes)
         }
-        recipe => recipe?.fix(changes, only, own_tree),
+        recipe => recipe?.as_in(order.run).fix(changes, only, own_tree),
     }
 }
 

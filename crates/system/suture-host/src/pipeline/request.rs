@@ -1,5 +1,6 @@
 //! The request of a build: the program, its fix, and the settings of the comparison.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -43,6 +44,8 @@ pub struct Project {
     pub artifact: Option<PathBuf>,
     /// The file or the process id that the build without the fix must match.
     pub running: Option<PathBuf>,
+    /// The versions of Go modules that a scan has used. They count for those that the program doesn't record.
+    pub versions: BTreeMap<String, String>,
     /// The fix.
     pub fix: ProjectFix,
 }

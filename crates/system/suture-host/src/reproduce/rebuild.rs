@@ -118,7 +118,7 @@ fn build(
         .map_err(|error| Failure::unexpected("the fix can't be written to a temporary file").why(&error))?;
     let artifact = Path::new(&origin.artifact);
     let running = request.running.map(|named| builds::running(named, Some(artifact))).transpose()?;
-    let tree = Tree::of(request.source, running.as_deref())?;
+    let tree = Tree::of(request.source, running.as_deref(), &origin.command)?;
     let order = BuildOrder {
         source: tree.path(),
         patch: patch.path(),

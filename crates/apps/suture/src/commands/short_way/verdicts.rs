@@ -129,6 +129,12 @@ pub(crate) fn report(page: &mut Page, report: &Report, is_shown: &dyn Fn(&Row) -
         row.evidence_text().inspect(|evidence| line(page, "  evidence", Tone::Faint, evidence));
         row.next.as_ref().inspect(|next| line(page, "  next", Tone::Faint, next));
     }
+    if !report.versions.is_empty() {
+        page.heading("Versions");
+    }
+    for found in &report.versions {
+        line(page, "found", Tone::Faint, &found.to_string());
+    }
     if !absent.is_empty() {
         page.heading("Not affected");
     }

@@ -149,11 +149,10 @@ fn another_version_of_a_module_goes_live_without_a_source_tree() {
 }
 
 #[test]
-fn a_program_from_a_checkout_needs_its_tree_and_may_be_vendored() {
+fn a_program_from_a_checkout_may_be_vendored() {
     for vendor in ["", "go mod vendor;"] {
         let site = Site::new(DEBIAN, &format!("{CHECKOUT}; {vendor} go build -trimpath -o ../daemon"));
-        let refused = site.build("--module example.org/words@v1.2.0");
-        assert!(refused.json["error"]["help"].as_str().unwrap().contains("--source"), "{refused:?}");
+        assert_eq!(site.answer_with("--module example.org/words@v1.2.0"), "b c std");
         let refused = site.build("--source source --module example.org/words@v1.3.0");
         assert!(
             refused.json["error"]["why"].as_str().unwrap().contains("loops have another meaning"),

@@ -196,11 +196,10 @@ impl<'a> Trees<'a> {
         let places: Vec<ModulePath> = if versions.contains_key(STANDARD) {
             ["", "vendor"].map(|top| (STANDARD.to_owned(), Path::new(top).join(import))).into()
         } else {
-            let linked =
-                self.recipe.info.module_versions().into_iter().filter_map(|(required, replacement)| {
-                    let inner = Path::new(import).strip_prefix(required.path).ok()?;
-                    Some((replacement.unwrap_or(required).path.to_owned(), inner.to_owned()))
-                });
+            let linked = self.recipe.modules().into_iter().filter_map(|(required, replacement)| {
+                let inner = Path::new(import).strip_prefix(required.path).ok()?;
+                Some((replacement.unwrap_or(required).path.to_owned(), inner.to_owned()))
+            });
             linked.filter(|(module, _)| self.running(module).is_ok()).collect()
         };
         for (module, inner) in places.into_iter().filter(|_| is_path(import)) {
@@ -224,16 +223,16 @@ impl<'a> Trees<'a> {
                     .is_ok_and(|text| !functions.iter().any(|name| source::uses(&text, name)))
         };
         // A tree that the user offers is not known to be the program's before it has been built.
-        self.recipe
-            .info
-            .module_versions()
-            .into_iter()
-            .map(|(required, replacement)| replacement.unwrap_or(required))
-            .all(|used| {
-                !used.sum.is_empty()
-                    && self
-                        .tree(used.path, &Versions::new())
-                        .is_ok_and(|tree| walkdir::WalkDir::new(tree).into_iter().all(is_free))
-            })
+        let modules = self.recipe.info.module_versions();
+        !modules.is_empty()
+            && !self.recipe.is_from_files()
+            && modules.into_iter().map(|(required, replacement)| replacement.unwrap_or(required)).all(
+                |used| {
+                    !used.sum.is_empty()
+                        && self
+                            .tree(used.path, &Versions::new())
+                            .is_ok_and(|tree| walkdir::WalkDir::new(tree).into_iter().all(is_free))
+                },
+            )
     }
 }

@@ -7,10 +7,9 @@ use suture_elf::runtime::{GoBuildInfo, GoModuleVersion};
 use super::elf::Elf;
 use super::identifiers::Go;
 use super::{Contents, Remedy};
+use crate::go::modules::NO_VERSION;
 
 const SECTIONS: [&str; 3] = [".go.buildinfo", ".note.go.buildid", ".gopclntab"];
-/// `go.mod` requires this version of a module that exists only as a replacement.
-const NO_VERSION: &str = "-00010101000000-000000000000";
 
 pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
     if SECTIONS.iter().all(|name| elf.offset(name).is_none()) {
@@ -26,17 +25,18 @@ pub(super) fn read(elf: &Elf<'_>, found: &mut Contents) {
 }
 
 fn describe(info: &GoBuildInfo<'_>, found: &mut Contents) {
-    for (module, replacement) in info.module_versions() {
-        add_module(module, replacement, found);
-    }
-    // A shallow clone has no tags, so that its version sorts before every release.
-    let is_untagged = |main: &GoModuleVersion<'_>| {
-        main.sum.is_empty() && main.version.contains(".0.0-20") && !main.version.ends_with("dirty")
-    };
-    if let Some((main, _)) = info.module_versions().first().filter(|(main, _)| is_untagged(main)) {
-        found.lacks(Some(main.path), "it was built in a checkout without tags", Remedy::State(&Go));
-    }
     let has_main_module = info.modules.lines().any(|line| line.starts_with("mod\t"));
+    for (at, (module, replacement)) in info.module_versions().into_iter().enumerate() {
+        // A shallow clone has no tags, and a packager's repository has none of the program's.
+        if at == 0 && has_main_module && module.sum.is_empty() && module.version.contains(".0.0-20") {
+            found.lacks(Some(module.path), "it was built in a checkout without tags", Remedy::State(&Go));
+        } else {
+            add_module(module, replacement, found);
+        }
+    }
+    // A program from a list of files has its module among the others, if it imports a package of that.
+    let has_main_module =
+        has_main_module || info.module_versions().iter().any(|(module, _)| module.version == "(devel)");
     match (info.package(), release(info.version)) {
         _ if has_main_module => {}
         (Some(package), Some(version)) if package.starts_with("cmd/") => {
@@ -134,7 +134,10 @@ mod tests {
     fn each_module_has_a_version_or_is_unknown() {
         for (modules, expected) in [
             ("mod a v1.0.0 h", "a v1.0.0"),
-            ("mod a v0.0.0-20250101000000-abc", "a v0.0.0-20250101000000-abc, ?a"),
+            ("mod a v0.0.0-20250101000000-abc", "?a"),
+            ("mod a v0.0.0-20250101000000-abc+dirty", "?a"),
+            ("mod a v0.0.0-20250101000000-abc h", "a v0.0.0-20250101000000-abc"),
+            ("path command-line-arguments\ndep a (devel)", "?a"),
             ("mod a (devel)", "?a"),
             ("mod a v1.0.0+dirty", "a v1.0.0, ?a"),
             ("mod a v1.0.0\ndep b v1.2.0\n=> b v1.1.0 h", "a v1.0.0, b v1.1.0"),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use semver::Version;
 use suture_fleet_api::software::Component;
 
-use crate::go::modules::{STANDARD, fetch, is_path, number, spelt};
+use crate::go::modules::{STANDARD, fetch, number, spelt};
 use crate::go::recipe::{MODULE, Recipe};
 use crate::go::requirements::GoMod;
 use crate::isolated::Isolated;
@@ -14,7 +14,7 @@ use crate::package::{tool, watched};
 use crate::release::{Packed, Replacement, failed};
 use crate::scratch::Scratch;
 use crate::wrappers::{FlagMode, quoted};
-use crate::{BuildError, Builds, Order, artifact, command, environment};
+use crate::{BuildError, Builds, GoError, Order, artifact, command, environment};
 
 /// The versions of the new build.
 struct Versions {
@@ -35,6 +35,9 @@ pub(super) fn build(
         .ok_or_else(|| failed(format!("this machine doesn't have that build of {}", program.path)))?;
     let running = fs::read(copy).map_err(failed)?;
     let (recipe, tree) = (Recipe::of(&running)?, tempfile::tempdir().map_err(failed)?);
+    let stated = program.changes.iter().map(|(from, _)| (from.name.clone(), from.version.clone()));
+    let findings = recipe.find(&stated.collect(), None);
+    let recipe = recipe.with(&findings);
     let mut versions = Versions::of(&recipe)?;
     let before = versions.modules[0].1.clone();
     for change @ (from, to) in &program.changes {
@@ -109,19 +112,28 @@ fn order<'a>(source: &'a Path, run: &'a str, artifact: &'a Path, running: &'a [u
     }
 }
 
-/// With `-trimpath`, only a twin shows the values that the linker was given.
+/// Only a twin shows the values that the linker was given with `-trimpath`, and that a checkout had nothing but the published source.
 fn recorded_command(
     recipe: &Recipe<'_>,
     running: &[u8],
     on_step: &mut dyn FnMut(&str),
 ) -> Result<String, BuildError> {
     let (run, tree) = (recipe.command(false)?, tempfile::tempdir().map_err(failed)?);
-    if recipe.info.setting("-trimpath").is_none() {
+    if recipe.info.setting("-trimpath").is_none() && recipe.is_repeatable() {
         return Ok(run);
     }
     recipe.write_tree(tree.path())?;
     on_step("rebuilding the running release, to find its linker options");
-    Ok(Builds::start_sandboxed(order(tree.path(), &run, &recipe.artifact(), running), b"", &mut |_| ())?.run)
+    let builds =
+        Builds::start_sandboxed(order(tree.path(), &run, &recipe.artifact(), running), b"", &mut |_| ())?;
+    match builds.proof.as_ref().map(|proof| (&proof.other_data, &proof.stamps)) {
+        Some((Some(name), _)) => Err(failed(format!(
+            "its variable {} has data that no published release has, and a new build would lose that",
+            name.escape_debug()
+        ))),
+        Some((None, stamps)) if !recipe.is_repeatable() => recipe.stamped_command(false, stamps),
+        _ => Ok(builds.run),
+    }
 }
 
 /// Gives the new version to each `-X` that has stated the old one.
@@ -140,25 +152,29 @@ fn restamped(command: &str, old: &str, new: &str) -> String {
 impl Versions {
     /// Refuses a program with code that no published release has.
     fn of(recipe: &Recipe<'_>) -> Result<Self, BuildError> {
-        let all = recipe.info.module_versions();
+        let mut all = recipe.modules();
+        all.sort_by_key(|(module, _)| !recipe.is_main(module.path));
         let unpublished = |name: &str| {
             failed(format!(
                 "its {} is no published release, and a new build would lose the difference",
                 name.escape_debug()
             ))
         };
-        let main =
-            all.first().filter(|_| !recipe.is_from_files()).ok_or_else(|| unpublished("main package"))?.0;
-        if !is_path(main.path) || !is_path(main.version) || main.version.ends_with("dirty") {
-            return Err(unpublished(main.path));
+        match recipe.lacks_source() {
+            Some(GoError::FromDirectory { module, .. }) => {
+                return Err(unpublished(module.trim_start_matches("its ")));
+            }
+            Some(other) => return Err(other.into()),
+            None => {}
         }
+        let main = all[0].0;
         let upstream = GoMod::of(main.path, main.version)?.main_lines(0);
         for (module, replacement) in &all[1..] {
             let is_published = match replacement {
                 Some(other) => upstream
                     .iter()
                     .any(|line| line.ends_with(&format!("=> {:?} {:?}", other.path, other.version))),
-                None => !module.sum.is_empty(),
+                None => true,
             };
             if !is_published {
                 return Err(unpublished(module.path));

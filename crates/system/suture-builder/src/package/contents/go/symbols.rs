@@ -17,7 +17,7 @@ const NAME_LEN_MAX: usize = 2000;
 
 /// `None` unless the names are known to be complete.
 pub(super) fn linked(elf: &Elf<'_>, info: &GoBuildInfo<'_>) -> Option<Linked> {
-    let main = info.package().filter(|package| *package != "command-line-arguments")?;
+    let main = info.package()?;
     let [functions, files] = tables(elf)?;
     // Code keeps the import paths of the module that a fork replaces.
     let forks =
@@ -46,6 +46,10 @@ pub(super) fn linked(elf: &Elf<'_>, info: &GoBuildInfo<'_>) -> Option<Linked> {
         }
     }
     for (module, fork) in info.module_versions() {
+        // A list of files may be any package of the module that it was built in.
+        if main == "command-line-arguments" && module.version == "(devel)" {
+            all.add_unknown(module.path);
+        }
         all.add_module(module.path);
         all.add_module(fork.unwrap_or(module).path);
     }

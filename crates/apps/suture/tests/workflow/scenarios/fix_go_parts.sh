@@ -1,0 +1,129 @@
+#!/usr/bin/env bash
+# A program with unpublished source gets the fixes that its own packages can't have compiled in, and no others.
+# Each refused fix would leave the answer as it is, or crash the daemon.
+. "$(dirname "$0")/../machine.sh"
+
+count=0
+# Usage: library NAME OLD NEW < SOURCE   Publishes a module and its fix, which puts NEW in the place of OLD.
+library() {
+  local text
+  text="package $1"$'\n'$(cat)
+  go_module "example.org/$1" v1.0.0 <<< "$text"
+  go_module "example.org/$1" v1.0.1 <<< "${text//"$2"/"$3"}"
+  advisory "CVE-2099-$((1000 + ++count))" Go "example.org/$1" 0 1.0.1
+  ids[count]=$1
+}
+# Usage: fate NAME STATE [REASON]
+fate() {
+  local number
+  for number in "${!ids[@]}"; do [ "${ids[number]}" != "$1" ] || break; done
+  json ".updates[0].fates[\"CVE-2099-$((1000 + number))\"] | .state == \"$2\" and (.why // \"\" | contains(\"${3:-}\"))"
+}
+
+# The linker has dropped `spell`, and only the main package has the type Denied.
+library plain 'return nil' 'return Denied{spell()}' << 'END'
+type Denied struct{ Why string }
+//go:noinline
+func spell() string { return "denied" }
+//go:noinline
+func Check() any { return nil }
+END
+library variable '"unset"' 'Setting' << 'END'
+var Setting string
+//go:noinline
+func Text() string { return "unset" }
+END
+library inlined 1000 10 << 'END'
+func Limit() int { return bound() }
+func bound() int { return 1000 }
+//go:noinline
+func Check(n int) bool { return n < 1000 }
+END
+library generic 'n < 1000' 'n < 10' << 'END'
+//go:noinline
+func Check[T int | int8](n int, _ T) bool { return n < 1000 }
+//go:noinline
+func Plain(n int) bool { return n < 1000 }
+END
+library constant 1000 10 << 'END'
+const Limit = 1000
+//go:noinline
+func Check(n int) bool { return n < Limit }
+END
+library layout int32 int64 << 'END'
+type inner struct{ count int32 }
+type Buffer struct{ first inner; Last int8 }
+//go:noinline
+func Fill(b *Buffer) { b.Last = 1 }
+END
+library escape '_ = n' 'kept = n' << 'END'
+var kept *int
+//go:noinline
+func Note(n *int) { _ = n; *n++ }
+END
+library method '_ = v' 'if c, ok := v.(interface{ Wipe() }); ok { c.Wipe() }' << 'END'
+var last any
+//go:noinline
+func Release(v any) { last = v; _ = v }
+END
+go_library v1.0.0 unused
+go_daemon -trimpath
+
+mkdir checkout
+{
+  echo 'package main'
+  printf 'import "example.org/%s"\n' "${ids[@]}"
+  cat << 'END'
+import "syscall"
+type secret int
+func (secret) Wipe() { println("wiped") }
+//go:noinline
+func serve(client int) {
+	var buffer layout.Buffer
+	number := client + 100
+	layout.Fill(&buffer)
+	escape.Note(&number)
+	method.Release(secret(client))
+	denied, _ := plain.Check().(plain.Denied)
+	variable.Setting = "set"
+	text := denied.Why + " " + variable.Text()
+	if number < inlined.Limit() && inlined.Check(number) && generic.Check(number, 0) && generic.Plain(number) && number < constant.Limit && constant.Check(number) && buffer.Last == 1 {
+		text += " accepted"
+	}
+	syscall.Write(client, []byte(text+"\n"))
+	syscall.Close(client)
+}
+END
+  sed -n '/^func main/,$p' modules/example.org/goserver@v1.0.0/source.go
+} > checkout/main.go
+printf '%s\n' 'module example.org/private' 'go 1.19' > checkout/go.mod
+printf 'require example.org/%s v1.0.0\n' "${ids[@]}" >> checkout/go.mod
+go build -C checkout -mod=mod -trimpath -o "$WORK/bin/private"
+go build -C checkout -trimpath -buildmode=pie -ldflags='-s -w' -o "$WORK/bin/stripped"
+rm -r checkout
+
+start private
+answers 'unset accepted'
+exits 3 suture fix private --yes --probation 1s --json
+fate plain live
+fate variable live
+fate inlined open 'can be inlined'
+fate generic open 'is generic'
+fate constant open 'its value changes'
+fate layout open 'layout or signature changes'
+fate escape open 'keeps or changes an argument'
+fate method open 'calls Wipe through an interface'
+json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [true, true]'
+json 'all(.restarts[]; .state != "offered")'
+answers 'denied set accepted'
+exits 0 suture fix --undo
+answers 'unset accepted'
+stop
+
+# Without a symbol table, no rebuilt code shows where the variable is.
+rm "$ADVISORIES"/CVE-2099-100[3-8].json
+start stripped
+exits 3 suture fix stripped --yes --probation 1s --json
+fate plain live
+fate variable open 'no rebuilt code shows where'
+answers 'denied unset accepted'
