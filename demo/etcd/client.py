@@ -37,5 +37,5 @@ for member, tally in zip(members, tallies):
             break
         time.sleep(1)
     threading.Thread(target=write, args=[member, tally], daemon=True).start()
-for _ in sys.stdin:
+while sys.stdin.readline():
     print(*(sum(tally[key] for tally in tallies) for key in ("written", "failed")), flush=True)
