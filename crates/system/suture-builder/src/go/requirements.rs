@@ -2,7 +2,9 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -91,6 +93,19 @@ impl GoMod {
     }
 }
 
+/// The `go.mod` files that were read. Each costs two runs of `go`, and the releases of a large program share hundreds.
+#[derive(Default)]
+pub(super) struct GoMods(BTreeMap<(String, String), Arc<GoMod>>);
+
+impl GoMods {
+    fn of(&mut self, module: &str, version: &str) -> Result<Arc<GoMod>, BuildError> {
+        Ok(Arc::clone(match self.0.entry((module.to_owned(), version.to_owned())) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(Arc::new(GoMod::of(module, version)?)),
+        }))
+    }
+}
+
 fn order(one: &str, other: &str) -> Option<Ordering> {
     let parse = |version: &str| semver::Version::parse(version.strip_prefix('v')?).ok();
     Some(parse(one)?.cmp_precedence(&parse(other)?))
@@ -117,6 +132,7 @@ impl Recipe<'_> {
     pub(super) fn with_requirements(
         &self,
         changes: &[ModuleChange],
+        files: &mut GoMods,
     ) -> Result<(Vec<ModuleChange>, ModuleFix), BuildError> {
         let linked = self.modules();
         let running = |module: &str| {
@@ -137,7 +153,7 @@ impl Recipe<'_> {
                 continue;
             };
             let refused = |why| Err(GoError::Requirement { release: format!("{module} {to}"), why }.into());
-            let [old, new] = [GoMod::of(&module, from)?, GoMod::of(&module, &to)?];
+            let [old, new] = [files.of(&module, from)?, files.of(&module, &to)?];
             // Go obeys these two directives only in the main module.
             let replaced = linked
                 .iter()

@@ -9,6 +9,7 @@ use super::files::{built_from, go_files, has_go_files, is_go};
 use super::modules::{STANDARD, fetch, is_path};
 use super::port;
 use super::recipe::Recipe;
+use super::requirements::GoMods;
 use crate::error::{BuildError, GoError};
 use crate::module_fix::ModuleFix;
 use crate::patch;
@@ -66,7 +67,7 @@ impl Recipe<'_> {
         source: Option<&Path>,
     ) -> Result<ModuleFix, BuildError> {
         let (changes, resolved) = if only.is_empty() {
-            self.with_requirements(changes)?
+            self.with_requirements(changes, &mut GoMods::default())?
         } else {
             (changes.to_vec(), ModuleFix::default())
         };

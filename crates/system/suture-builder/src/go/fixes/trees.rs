@@ -12,6 +12,7 @@ use crate::error::{BuildError, GoError};
 use crate::go::files::{built_from, go_files, has_go_files, is_go, is_test};
 use crate::go::modules::{STANDARD, fetch, is_path, number, spelt};
 use crate::go::recipe::Recipe;
+use crate::go::requirements::GoMods;
 use crate::go::versions::ModuleChange;
 use crate::ports::changes::{Changes, Upstream, differing};
 
@@ -28,6 +29,7 @@ pub(super) struct Trees<'a> {
     pub(super) source: Option<&'a Path>,
     fetched: BTreeMap<(String, String), PathBuf>,
     requirements: BTreeMap<(String, Version), (Versions, Versions)>,
+    go_mods: GoMods,
     imports: BTreeMap<PathBuf, BTreeSet<String>>,
 }
 
@@ -57,6 +59,7 @@ impl<'a> Trees<'a> {
             source,
             fetched: BTreeMap::new(),
             requirements: BTreeMap::new(),
+            go_mods: GoMods::default(),
             imports: BTreeMap::new(),
         }
     }
@@ -87,7 +90,7 @@ impl<'a> Trees<'a> {
             let change = ModuleChange::new(module, None, &spelt(module, version));
             let change =
                 change.ok_or_else(|| GoError::NotLinked { module: module.escape_debug().to_string() })?;
-            let (changes, fix) = self.recipe.with_requirements(&[change])?;
+            let (changes, fix) = self.recipe.with_requirements(&[change], &mut self.go_mods)?;
             let linked = changes.into_iter().map(|change| (change.module, change.to)).collect();
             self.requirements.insert(key.clone(), (linked, fix.unlinked));
         }
