@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use memchr::memmem;
-use semver::Version;
+use semver::{Prerelease, Version};
 use serde::{Deserialize, Serialize};
 use suture_elf::Build;
 use suture_elf::runtime::GoModuleVersion;
@@ -66,6 +66,16 @@ fn sorted(versions: impl IntoIterator<Item = String>) -> Vec<String> {
     let mut all = Vec::from_iter(versions);
     all.sort_by_cached_key(|version| Version::parse(&version[1..]).ok());
     all
+}
+
+/// The earlier releases in the lines of these that aren't `known`. A mirror may list only what it has cached.
+fn unlisted<'v>(versions: impl Iterator<Item = &'v String>, known: &BTreeSet<String>) -> BTreeSet<String> {
+    let earlier = versions.filter_map(|version| Version::parse(&version[1..]).ok()).flat_map(|last| {
+        let patches = (0..last.patch).rev().take(GUESSES_MAX);
+        patches.map(move |patch| format!("v{}", Version { patch, pre: Prerelease::EMPTY, ..last.clone() }))
+    });
+    let all: BTreeSet<_> = earlier.filter(|version| !known.contains(version)).collect();
+    sorted(all).into_iter().rev().take(GUESSES_MAX).collect()
 }
 
 impl Recipe<'_> {
@@ -241,12 +251,14 @@ impl Search<'_> {
             };
             recorded.iter().filter(|(other, _)| is_main && other.path != module).filter(differs).count()
         };
-        let rated = self
-            .proxy
-            .requirements(module, &candidates)
-            .into_iter()
-            .map(|(version, text)| (version, disagreements(&text)));
-        let rated: Vec<_> = rated.collect();
+        let rate = |versions: &BTreeSet<String>| {
+            let found = self.proxy.requirements(module, versions).into_iter();
+            found.map(|(version, text)| (version, disagreements(&text))).collect::<Vec<_>>()
+        };
+        let mut rated = rate(&candidates);
+        let fewest = rated.iter().map(|(_, count)| *count).min()?;
+        let best = rated.iter().filter(|(_, count)| *count == fewest).map(|(version, _)| version);
+        rated.extend(rate(&unlisted(best, &candidates)));
         let fewest = rated.iter().map(|(_, count)| *count).min()?;
         let is_in_variable = |version: &String| self.strings.values().any(|text| text == version);
         let mut candidates =
@@ -282,7 +294,7 @@ impl Search<'_> {
         })
     }
 
-    /// The numbers in the program that look like releases of the listed lines. A mirror may list only what it has cached.
+    /// The numbers in the program that look like releases of the listed lines.
     fn guesses(&self, listed: &BTreeSet<String>) -> Vec<String> {
         let lines: BTreeSet<_> = listed
             .iter()

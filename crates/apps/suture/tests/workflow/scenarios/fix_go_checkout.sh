@@ -41,6 +41,8 @@ stop "$(< /run/daemon.pid)"
 
 # Two releases have the same lines, and only one of them is vulnerable. A packager's repository gives no version either.
 server v1.1.1 1
+# A mirror lists only the releases that it has cached.
+sed -i /v1.1.0/d proxy/example.org/goserver/@v/list
 advisory CVE-2099-0002 Go example.org/goserver 0 1.1.1
 commit recipe <<< 'A recipe.'
 cd upstream || exit

@@ -33,7 +33,8 @@ impl Fit {
             }
         }
         for (file, functions) in files {
-            let Ok(text) = fs::read(file) else {
+            let Ok(text) = fs::read(&file) else {
+                tracing::trace!(?file, "is not published");
                 fit.unpublished += functions.len();
                 continue;
             };
@@ -41,7 +42,12 @@ impl Fit {
             // Such a file has other numbers for its lines.
             let lines: Vec<_> = text.lines().collect();
             for function in functions.into_iter().filter(|_| !text.contains("\n//line ")) {
-                *if is_at_its_line(function, &lines) { &mut fit.right } else { &mut fit.wrong } += 1;
+                if is_at_its_line(function, &lines) {
+                    fit.right += 1;
+                } else {
+                    tracing::trace!(?tree, ?function, "is at another line");
+                    fit.wrong += 1;
+                }
             }
         }
         fit
