@@ -165,6 +165,14 @@ pub(crate) fn package(name: &str) -> &str {
     plain[last..].find('.').map_or("", |dot| &plain[..last + dot])
 }
 
+/// Whether one fix may change both functions: they are in one package, or in modules of one owner or of the program.
+pub(crate) fn have_same_authors(one: &str, other: &str) -> bool {
+    let [first, second] = [one, other].map(package);
+    let owners_are_equal = first.split('/').take(2).eq(second.split('/').take(2));
+    first == second
+        || !is_standard(one) && !is_standard(other) && (owners_are_equal || [first, second].contains(&"main"))
+}
+
 /// The same as an import path.
 pub(crate) fn import_path(name: &str) -> String {
     package(name).replace("%2e", ".")
@@ -209,6 +217,19 @@ mod tests {
     fn the_standard_library_is_known_by_its_first_directories() {
         assert!(["error", "io.Writer", "net/http.Handler"].into_iter().all(is_standard));
         assert!(!["main.rule", "go.etcd.io/raft/v3.Storage", "node/io.Sink"].into_iter().any(is_standard));
+    }
+
+    #[test]
+    fn modules_of_different_owners_share_no_fix() {
+        let with = |other| have_same_authors("golang.org/x/net/http2.serve", other);
+        assert_eq!(
+            ["golang.org/x/text.f", "main.f", "example.org/x.f", "net/http.f"].map(with),
+            [true, true, false, false]
+        );
+        assert_eq!(
+            ["net/url.g", "net/http.g", "main.g"].map(|other| have_same_authors("net/url.f", other)),
+            [true, false, false]
+        );
     }
 
     #[test]

@@ -23,7 +23,7 @@ use work::{Difference, Work};
 
 /// Within how many calls the common caller of two functions that belong together is looked for first.
 const PAIR_DEPTH: usize = 3;
-/// Within how many calls any work may move out of a package of the standard library, or into it.
+/// Within how many calls any work may move between the code of different authors.
 const MOVE_DEPTH: usize = 2;
 const ON_STACK: &str = "has an object on its stack that the other build has on the heap";
 
@@ -77,10 +77,8 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
                 all.iter().filter(|(outer, work)| outer.ids != inner.ids && work.depends_on(below, side))
             {
                 let function = outer.ids[side];
-                // A fix of the standard library moves no mere comparison into a distant function of another package.
-                let [here, there] = [function, callee].map(|id| analysis.name(id));
-                if names::is_standard(there)
-                    && names::package(here) != names::package(there)
+                // No mere comparison moves to a distant function of other authors.
+                if !names::have_same_authors(analysis.name(function), analysis.name(callee))
                     && !work.belongs_with(below)
                     && !callers(analysis, [callee], MOVE_DEPTH).contains(&function)
                 {
