@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use suture_text::page::listed;
 use thiserror::Error;
 
 /// An obstacle in the record of a Go program, or in one of its modules.
@@ -30,6 +31,11 @@ pub enum GoError {
     OtherLanguage { module: String },
     #[error("the patch can't follow the go.mod of {release}: {why}")]
     Requirement { release: String, why: String },
+    #[error(
+        "the release with the fix changes more than {most} modules that may have a part of it: {}",
+        listed(modules, 3)
+    )]
+    ManyModules { most: usize, modules: Vec<String> },
     #[error("{what} is the same in both versions")]
     Unchanged { what: String },
     #[error(
@@ -59,7 +65,7 @@ impl GoError {
             Self::NoVersion { module } => format!("name both versions, as {module}@FROM..TO"),
             Self::NoModule { .. } => "check the name, and that `go` is 1.21 or later and reaches a module proxy".to_owned(),
             Self::OtherLanguage { .. } => "name an earlier version, or write the fix as a patch".to_owned(),
-            Self::Requirement { .. } => "install that release, or choose the files of the fix with `suture build --only`".to_owned(),
+            Self::Requirement { .. } | Self::ManyModules { .. } => "install that release, or choose the files of the fix with `suture build --only`".to_owned(),
             Self::Unchanged { .. } => "check the versions; --only takes paths inside the module, such as http2/frame.go".to_owned(),
             Self::NoNamespace => "build as root or with user namespaces, or run `go mod vendor` and patch those files".to_owned(),
         }

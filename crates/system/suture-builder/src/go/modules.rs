@@ -62,6 +62,17 @@ pub(crate) fn download_flags() -> &'static str {
 
 /// Has Go fetch a module, and returns its directory.
 pub(crate) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> {
+    download(module, version, &["mod", "download"], "Dir")
+}
+
+/// Has Go fetch only the `go.mod` of a module, and returns that file.
+pub(super) fn fetch_go_mod(module: &str, version: &str) -> Result<PathBuf, BuildError> {
+    download(module, version, &["list", "-m", "-e"], "GoMod")
+        .or_else(|_| Ok(fetch(module, version)?.join("go.mod")))
+}
+
+/// `key` names the wanted path in the answer of the command.
+fn download(module: &str, version: &str, command: &[&str], key: &str) -> Result<PathBuf, BuildError> {
     let name = format!("{module}@{version}");
     let failed =
         |said: &dyn std::fmt::Display| GoError::NoModule { name: name.clone(), said: said.to_string() };
@@ -71,14 +82,14 @@ pub(crate) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> 
         go.env("GOTOOLCHAIN", version).args(["env", "-json", "GOROOT", "GOVERSION"]);
     } else {
         // A pinned toolchain would refuse even to download a release for a newer Go.
-        go.env("GOTOOLCHAIN", "auto").args(["mod", "download", "-json", &name]);
+        go.env("GOTOOLCHAIN", "auto").args(command).args(["-json", &name]);
     }
     let mut run =
         Run::start(&mut go, FETCH_TIMEOUT, Leftovers::Kill).map_err(|why| failed(&format!("`go` {why}")))?;
     run.wait().map_err(|why| failed(&format!("`go` {why}")))?;
     let answer: serde_json::Value = serde_json::from_slice(&run.stdout.bytes()).unwrap_or_default();
-    let directory = match ["Dir", "GOROOT", "GOVERSION", "Error"].map(|key| answer[key].as_str()) {
-        [Some(directory), ..] => PathBuf::from(directory),
+    let path = match [key, "GOROOT", "GOVERSION", "Error"].map(|key| answer[key].as_str()) {
+        [Some(path), ..] => PathBuf::from(path),
         [_, Some(root), Some(found), _] if found.split([' ', '-']).next() == Some(version) => {
             Path::new(root).join("src")
         }
@@ -88,7 +99,7 @@ pub(crate) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> 
         [.., Some(said)] => return Err(failed(&said).into()),
         _ => return Err(failed(&run.last_words()).into()),
     };
-    Ok(directory.canonicalize().map_err(|why| failed(&why))?)
+    Ok(path.canonicalize().map_err(|why| failed(&why))?)
 }
 
 /// Reads a version with or without its prefix. Before 1.21, the first release of a line of Go had two numbers.
@@ -129,15 +140,29 @@ pub(super) fn previous(module: &str, version: &Version) -> Result<Option<Version
 
 /// The modules whose files a fix names, each with its version.
 pub(crate) fn named_in(fix: &[u8]) -> BTreeSet<(String, String)> {
-    let module = |line: &str| {
+    files_in(fix).into_iter().map(|[module, version, _]| (module, version)).collect()
+}
+
+/// The import paths of the directories of those files.
+pub(crate) fn packages_in(fix: &[u8]) -> BTreeSet<String> {
+    let package = |[module, _, file]: [String; 3]| {
+        let path = if module == STANDARD { file } else { format!("{module}/{file}") };
+        Some(path.rsplit_once('/')?.0.to_owned())
+    };
+    files_in(fix).into_iter().filter_map(package).collect()
+}
+
+/// The module, the version and the path of each file.
+fn files_in(fix: &[u8]) -> Vec<[String; 3]> {
+    let file = |line: &str| {
         let (_, file) = line.strip_prefix("+++ ").or_else(|| line.strip_prefix("--- "))?.split_once('/')?;
         let (module, rest) = file.split_once('@')?;
-        let (version, _) = rest.split_once('/')?;
+        let (version, path) = rest.split('\t').next()?.split_once('/')?;
         let number = version.strip_prefix(if module == STANDARD { "go" } else { "v" })?;
         (is_path(module) && is_path(version) && number.starts_with(|first: char| first.is_ascii_digit()))
-            .then(|| (module.to_owned(), version.to_owned()))
+            .then(|| [module, version, path].map(str::to_owned))
     };
-    String::from_utf8_lossy(&suture_text::unmarked(fix)).lines().filter_map(module).collect()
+    String::from_utf8_lossy(&suture_text::unmarked(fix)).lines().filter_map(file).collect()
 }
 
 /// The copies of modules in the tree of a build, each with its original.
@@ -203,5 +228,6 @@ mod tests {
         let found: Vec<_> =
             named_in(fix.as_bytes()).into_iter().map(|(module, version)| module + " " + &version).collect();
         assert_eq!(found, ["example.org/m/v2 v2.1.0", "std go1.22.1"]);
+        assert_eq!(Vec::from_iter(packages_in(fix.as_bytes())), ["example.org/m/v2", "net"]);
     }
 }

@@ -88,17 +88,16 @@ impl<'d> Recipe<'d> {
 
     /// The modules that came from directories, the main one first, each with the version that the record claims.
     pub(crate) fn local_modules(&self) -> Vec<GoModuleVersion<'d>> {
+        let main = self.info.modules.lines().find_map(|line| line.strip_prefix("mod\t")?.split('\t').next());
         let is_local = |(required, replacement): &Linked<'_>| {
             let used = replacement.unwrap_or(*required);
-            is_path(required.path)
-                && used.sum.is_empty()
-                && (!is_release(used.version, false)
-                    || !self.is_from_files()
-                        && self.info.modules.contains(&format!("\nmod\t{}\t", used.path)))
+            used.sum.is_empty()
+                && is_path(required.path)
+                && (!is_release(used.version, false) || !self.is_from_files() && main == Some(used.path))
         };
         let mut all: Vec<_> =
             self.info.module_versions().into_iter().filter(is_local).map(|(required, _)| required).collect();
-        all.sort_by_key(|module| !self.is_main(module.path));
+        all.sort_by_cached_key(|module| !self.is_main(module.path));
         all
     }
 

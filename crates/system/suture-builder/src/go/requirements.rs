@@ -11,7 +11,7 @@ use serde::Deserialize;
 use suture_fleet_api::software::{Component, Ecosystem};
 use suture_os::command::{Leftovers, Run};
 
-use super::modules::{STANDARD, fetch, is_path};
+use super::modules::{STANDARD, fetch_go_mod, is_path};
 use super::recipe::Recipe;
 use super::versions::ModuleChange;
 use crate::error::{BuildError, GoError};
@@ -47,7 +47,7 @@ struct Replace {
 
 impl GoMod {
     pub(crate) fn of(module: &str, version: &str) -> Result<Self, BuildError> {
-        let file = fetch(module, version)?.join("go.mod");
+        let file = fetch_go_mod(module, version)?;
         if !file.exists() {
             return Ok(Self::default());
         }

@@ -34,3 +34,22 @@ exits 0 suture fix --undo
 exits 3 suture fix goserver --advisories "$ADVISORIES" --dry-run
 prints 'to build CVE-2099-0001'
 prints 'to retry CVE-2099-0002'
+
+# A release that raises many modules is refused before their sources are fetched.
+stop
+requirements=() source='package answer'
+for name in part{1..12}; do
+  for version in v1.0.0 v1.0.1; do go_module "example.org/$name" $version <<< "package $name"; done
+  rm "proxy/example.org/$name/@v/v1.0.1.zip"
+  requirements+=("require example.org/$name v1.0.0") source+=$'\n'"import _ \"example.org/$name\""
+done
+source+=$'\n''func Text() string { return "old" }'
+go_module example.org/answer v1.1.0 "${requirements[@]}" <<< "$source"
+go_module example.org/answer v1.1.1 "${requirements[@]/v1.0.0/v1.0.1}" <<< "$source"
+go_module example.org/goserver v1.1.0 'require example.org/answer v1.1.0' "${requirements[@]}" < modules/example.org/goserver@v1.0.0/source.go
+GOBIN=$WORK/bin go install example.org/goserver@v1.1.0
+rm "$ADVISORIES"/CVE-2099-000[23].json
+advisory CVE-2099-0001 Go example.org/answer 0 1.1.1
+start goserver
+exits 3 suture fix goserver --advisories "$ADVISORIES" --yes --json
+json '.updates[0].fates["CVE-2099-0001"].why | contains("changes more than 12 modules")'

@@ -259,10 +259,10 @@ impl Candidate {
         let (after, unlinked) = trees.required(module, to)?;
         let before = from.map(|from| trees.required(module, from)).transpose()?.unwrap_or_default().0;
         let (mut packages, mut files) = (BTreeMap::new(), Vec::new());
-        for package in trees.scope(named, &after)? {
-            if let Some(version) =
-                after.get(&package.0).filter(|version| before.get(&package.0) != Some(version))
-            {
+        let mut changed = after.clone();
+        changed.retain(|module, version| before.get(module) != Some(version));
+        for package in trees.scope(named, &changed)? {
+            if let Some(version) = changed.get(&package.0) {
                 files.extend_from_slice(
                     match compared.entry((package.clone(), before.get(&package.0).cloned(), version.clone()))
                     {

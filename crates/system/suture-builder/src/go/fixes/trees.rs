@@ -10,7 +10,7 @@ use suture_advisory::recipe::Releases;
 use super::source;
 use crate::error::{BuildError, GoError};
 use crate::go::files::{built_from, go_files, has_go_files, is_go, is_test};
-use crate::go::modules::{STANDARD, fetch, is_path, number, spelt};
+use crate::go::modules::{Linked, STANDARD, fetch, is_path, number, spelt};
 use crate::go::recipe::Recipe;
 use crate::go::requirements::GoMods;
 use crate::go::versions::ModuleChange;
@@ -23,10 +23,14 @@ pub(super) type ModulePath = (String, PathBuf);
 
 /// A port replaces this table by unlisted settings.
 const SETTINGS: &str = "internal/godebugs";
+/// The most modules that one fix may change. A patch of more has no chance, and a large program's releases raise hundreds.
+const MODULES_MAX: usize = 12;
 
 pub(super) struct Trees<'a> {
     pub(super) recipe: Recipe<'a>,
     pub(super) source: Option<&'a Path>,
+    /// The path and the version of each module whose version is known, by the path under which it is imported.
+    linked: BTreeMap<&'a str, (String, String)>,
     fetched: BTreeMap<(String, String), PathBuf>,
     requirements: BTreeMap<(String, Version), (Versions, Versions)>,
     go_mods: GoMods,
@@ -52,9 +56,22 @@ impl Upstream for Module<'_, '_> {
     }
 }
 
+fn limit<'m>(modules: impl ExactSizeIterator<Item = &'m String>) -> Result<(), GoError> {
+    if modules.len() > MODULES_MAX {
+        return Err(GoError::ManyModules { most: MODULES_MAX, modules: modules.cloned().collect() });
+    }
+    Ok(())
+}
+
 impl<'a> Trees<'a> {
     pub(super) fn new(recipe: Recipe<'a>, source: Option<&'a Path>) -> Self {
+        let known = |(required, replacement): Linked<'a>| {
+            let module = replacement.unwrap_or(required).path;
+            let version = recipe.place(module, source).ok()?.0?;
+            Some((required.path, (module.to_owned(), version.to_owned())))
+        };
         Self {
+            linked: recipe.modules().into_iter().filter_map(known).collect(),
             recipe,
             source,
             fetched: BTreeMap::new(),
@@ -66,6 +83,9 @@ impl<'a> Trees<'a> {
 
     /// The program's version of a module.
     pub(super) fn running(&self, module: &str) -> Result<String, GoError> {
+        if let Some((_, version)) = self.linked.get(module).filter(|(used, _)| used == module) {
+            return Ok(version.clone());
+        }
         let (version, _) = self.recipe.place(module, self.source)?;
         version.map(str::to_owned).ok_or_else(|| GoError::NoVersion { module: module.to_owned() })
     }
@@ -117,6 +137,7 @@ impl<'a> Trees<'a> {
             }
         }
         let mut all = BTreeSet::new();
+        limit(versions.keys())?;
         for module in versions.keys() {
             for tree in [self.tree(module, versions)?, self.tree(module, &Versions::new())?] {
                 let files = built_from(&tree, true).into_iter().filter(|file| is_go(file));
@@ -180,8 +201,10 @@ impl<'a> Trees<'a> {
         versions: &Versions,
         is_followed: &dyn Fn(&ModulePath) -> bool,
     ) -> Result<BTreeSet<ModulePath>, BuildError> {
-        let (mut found, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        let (mut found, mut seen, mut changed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         while let Some(package) = pending.pop() {
+            changed.extend(versions.get_key_value(&package.0).map(|(module, _)| module));
+            limit(changed.iter().copied())?;
             let directory = self.tree(&package.0, versions)?.join(&package.1);
             let imports = self.imports.entry(directory).or_insert_with_key(|directory| {
                 let files = go_files(directory).filter(|file| !source::is_foreign(file));
@@ -199,11 +222,11 @@ impl<'a> Trees<'a> {
         let places: Vec<ModulePath> = if versions.contains_key(STANDARD) {
             ["", "vendor"].map(|top| (STANDARD.to_owned(), Path::new(top).join(import))).into()
         } else {
-            let linked = self.recipe.modules().into_iter().filter_map(|(required, replacement)| {
-                let inner = Path::new(import).strip_prefix(required.path).ok()?;
-                Some((replacement.unwrap_or(required).path.to_owned(), inner.to_owned()))
-            });
-            linked.filter(|(module, _)| self.running(module).is_ok()).collect()
+            let inside = |top: &Path| {
+                let (module, _) = self.linked.get(top.to_str()?)?;
+                Some((module.clone(), Path::new(import).strip_prefix(top).ok()?.to_owned()))
+            };
+            Path::new(import).ancestors().filter_map(inside).collect()
         };
         for (module, inner) in places.into_iter().filter(|_| is_path(import)) {
             if has_go_files(&self.tree(&module, versions)?.join(&inner)) {
