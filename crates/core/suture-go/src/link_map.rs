@@ -8,6 +8,7 @@ mod interfaces;
 mod section;
 mod trace;
 
+use rustc_hash::FxHashSet;
 use suture_elf::Build;
 
 use crate::bytes::Reader;
@@ -150,10 +151,11 @@ pub(crate) fn with_section(file: &[u8], name: &str, content: Vec<u8>) -> Option<
     section::append(file, vec![section::Added::new(name, content)])
 }
 
-/// The functions of these packages that Go code can call by their names.
+/// The functions of these packages that Go code can call by their names. The body of an inlined loop may have no code.
 pub fn callable<'d>(packages: &[Package<'d>]) -> Result<Vec<&'d str>, GoError> {
     let objects = archive::Objects::read(packages)?;
-    let is_callable = |name: &&str| objects.named(name).any(|own| own.is_function() && own.abi == 1);
+    let is_callable =
+        |name: &&str| objects.named(name).any(|own| own.is_function() && own.abi == 1 && own.size > 0);
     Ok(objects.names().filter(is_callable).collect())
 }
 
@@ -210,14 +212,17 @@ impl<'d> LinkMap<'d> {
         bytes
     }
 
-    /// Hides the functions of [`ROOTS`], which never run.
-    pub(crate) fn hide_roots(&mut self) {
+    /// Hides the functions of [`ROOTS`], which never run. Returns the functions that they keep.
+    pub(crate) fn hide_roots(&mut self) -> FxHashSet<Id> {
         let is_root = |symbol: &&mut Symbol<'_>| {
             symbol.name.strip_prefix("main.").is_some_and(|rest| rest.starts_with(ROOTS))
         };
+        let mut kept = FxHashSet::default();
         for symbol in self.symbols.iter_mut().filter(is_root) {
-            (symbol.kind, symbol.size, symbol.references) = (Kind::Foreign, 0, Vec::new());
+            (symbol.kind, symbol.size) = (Kind::Foreign, 0);
+            kept.extend(symbol.references.drain(..).map(|reference| reference.target));
         }
+        kept
     }
 
     /// Reads a map in which each reference lies inside its symbol, and leads to a symbol.

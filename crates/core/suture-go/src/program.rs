@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use suture_delta::model::JUMP_LEN;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_elf::Build;
@@ -25,6 +25,8 @@ pub(crate) struct Program<'b, 'd> {
     pub(crate) module: Module<'d>,
     pub(crate) map: LinkMap<'d>,
     pub(crate) hooks: Declared,
+    /// The functions that a partial twin keeps for the packages that it lacks.
+    pub(crate) roots: FxHashSet<Id>,
     /// The places of the parameters or the results of the functions that an analysis has asked for.
     pub(crate) passed: RefCell<FxHashMap<(Id, bool), Vec<Place>>>,
     named: FxHashMap<Key<'d>, Id>,
@@ -50,7 +52,7 @@ impl<'b, 'd> Program<'b, 'd> {
         let mut map = map
             .filter(|map| map.symbols.iter().all(is_inside))
             .ok_or_else(|| GoError::damaged("its link map"))?;
-        map.hide_roots();
+        let roots = map.hide_roots();
         let hooks = hooks::take(&mut map);
         let facts = Arc::new(Facts::read(build)?);
         let module = Module::read(build, &facts)?;
@@ -58,8 +60,17 @@ impl<'b, 'd> Program<'b, 'd> {
         let mut named = FxHashMap::default();
         named.reserve(symbols.clone().count());
         named.extend(symbols.map(|(id, symbol)| ((symbol.name, symbol.is_abi0), id)));
-        let mut program =
-            Self { build, facts, module, map, hooks, passed: RefCell::default(), named, users: Vec::new() };
+        let mut program = Self {
+            build,
+            facts,
+            module,
+            map,
+            hooks,
+            roots,
+            passed: RefCell::default(),
+            named,
+            users: Vec::new(),
+        };
         program.users = program.find_users();
         Ok(program)
     }
@@ -82,6 +93,7 @@ impl<'b, 'd> Program<'b, 'd> {
             module,
             map,
             hooks: Declared::default(),
+            roots: self.roots.clone(),
             passed: RefCell::default(),
             named,
             users,

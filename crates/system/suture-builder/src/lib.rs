@@ -261,7 +261,8 @@ impl Builds {
             let order = Order { source: &source, ..order };
             let mut isolated = is_sandboxed.then(|| Isolated::new(&watch, &scratch, &order)).transpose()?;
             on_stage(Stage::BuildingOld);
-            parts::prepare(&watch, &mut scratch, (isolated.as_mut(), parts.as_mut()), &[])?;
+            parts::prepare(&watch, &mut scratch, (isolated.as_mut(), parts.as_ref()), &[])?;
+            parts::complete(&watch, &mut scratch, (isolated.as_mut(), parts.as_mut()), &[])?;
             artifact::remove_if_go(&scratch, &artifact)?;
             let earlier = artifact::made_at(&scratch, &artifact);
             let mut provenance = Provenance::capture(&scratch, revision::of(&source), order.run, &artifact);
@@ -330,20 +331,24 @@ impl Builds {
         fix: &[u8],
         on_stage: &mut dyn FnMut(Stage),
     ) -> Result<Pair, BuildError> {
-        let Self { scratch, watch, run, artifact, applied, modules, isolated, parts, .. } = self;
-        let new = watch.staged(on_stage, |on_stage| {
+        let Self { scratch, watch, applied, modules, isolated, parts, .. } = self;
+        watch.staged(on_stage, |on_stage| {
             on_stage(Stage::BuildingNew);
             modules.add(watch, &scratch.tree(), change)?;
             patch::apply_and_keep(watch, &scratch.tree(), &scratch.path("patch"), change)?;
             applied.push(change.to_vec());
             scratch.wrap(scratch.flag_mode().with_fix(change), Pass::New)?;
+            parts::prepare(watch, scratch, (isolated.as_mut(), parts.as_ref()), modules.mounts())
+        })?;
+        self.watch.during(Stage::BuildingNew, || self.check_surfaces())?;
+        let Self { scratch, watch, run, artifact, modules, isolated, parts, .. } = self;
+        let new = watch.during(Stage::BuildingNew, || {
             let script = if isolated.is_some() { run.clone() } else { modules.around(run) };
-            parts::prepare(watch, scratch, (isolated.as_mut(), parts.as_mut()), modules.mounts())?;
+            parts::complete(watch, scratch, (isolated.as_mut(), parts.as_mut()), modules.mounts())?;
             artifact::remove_if_go(scratch, artifact)?;
             command::run(watch, scratch, &script, "with the fix")?;
             artifact::take(scratch, artifact, None)
         })?;
-        self.watch.staged(&mut |_| (), |_| self.check_surfaces())?;
         let Self { artifact, old, provenance, .. } = self;
         if go::rebuilt(old) == new {
             return Err(BuildError::SameArtifact { artifact: artifact.clone() });
@@ -364,6 +369,14 @@ fn checked_artifact(path: &Path) -> Result<PathBuf, BuildError> {
 }
 
 impl Watch {
+    /// As [`Self::staged`], for more work of a stage that was reported already.
+    fn during<T>(&self, stage: Stage, work: impl FnOnce() -> Result<T, BuildError>) -> Result<T, BuildError> {
+        self.staged(&mut |_| (), |on_stage| {
+            on_stage(stage);
+            work()
+        })
+    }
+
     /// Runs `work`. If a signal ends it, the error names the signal and the stage.
     fn staged<T>(
         &self,

@@ -20,6 +20,27 @@ use crate::{Builds, Order, Recipe, Stage, running};
 /// A larger program that a vendor has built takes too long to link for each trial, so only parts of it are rebuilt.
 const WHOLE_CODE_LEN_MAX: u64 = 48 << 20;
 
+impl Order<'_> {
+    /// The recipe of a derived build that leaves the kind of its twin open.
+    fn open_recipe(&self) -> Option<Recipe<'_>> {
+        let is_derived = self.has_derived_command() && Recipe::has_written(self.source);
+        self.recipe().filter(|recipe| is_derived && recipe.findings.get(Key::Parts).is_none())
+    }
+
+    /// Whether it is known before any build that the twin will be partial.
+    pub(crate) fn needs_parts(&self) -> bool {
+        self.open_recipe().is_some_and(|recipe| recipe.against_whole().is_some())
+    }
+}
+
+impl Recipe<'_> {
+    fn against_whole(&self) -> Option<GoError> {
+        let is_large =
+            !self.is_repeatable() && self.table.is_some_and(|table| table.code_len() > WHOLE_CODE_LEN_MAX);
+        self.lacks_source().or(is_large.then_some(GoError::Large))
+    }
+}
+
 impl Builds {
     /// As [`Self::start_sandboxed`]. If the whole program can't be rebuilt, the packages of these modules are.
     pub(crate) fn start_with_parts(
@@ -28,20 +49,15 @@ impl Builds {
         mut modules: BTreeSet<String>,
         on_stage: &mut dyn FnMut(Stage),
     ) -> Result<Self, BuildError> {
-        let is_derived = order.has_derived_command() && Recipe::has_written(order.source);
-        let Some(recipe) =
-            order.recipe().filter(|recipe| is_derived && recipe.findings.get(Key::Parts).is_none())
-        else {
+        let Some(recipe) = order.open_recipe() else {
             return Self::begin(order, fix, true, on_stage);
         };
         modules.extend(named_in(fix).into_iter().map(|(module, _)| module));
         // A recorded build is repeated as it is.
         modules.retain(|module| order.flags.is_none() && is_path(module));
-        let is_large = !recipe.is_repeatable()
-            && recipe.table.is_some_and(|table| table.code_len() > WHOLE_CODE_LEN_MAX);
-        let whole = match recipe.lacks_source() {
+        let whole = match recipe.against_whole() {
+            Some(GoError::Large) if modules.is_empty() => Self::begin(order, fix, true, on_stage),
             Some(error) => Err(error.into()),
-            None if is_large && !modules.is_empty() => Err(GoError::Large.into()),
             None => Self::begin(order, fix, true, on_stage),
         };
         let cause = match whole {

@@ -197,7 +197,9 @@ impl<'a, 'd> Search<'a, 'd> {
         if context.change == Change::Computed
             && context.calls.is_empty()
             && names::is_constructor(analysis.name(function))
-            && (analysis.is_called_indirectly(function) || analysis.users(function).any(is_value))
+            // The verdict of a partial twin already says that its other callers are unknown.
+            && (analysis.is_called_indirectly(function) && !analysis.program.roots.contains(&function)
+                || analysis.users(function).any(is_value))
         {
             self.found.push(Keeper::Callers(function));
         }

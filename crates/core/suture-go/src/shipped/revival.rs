@@ -1,9 +1,12 @@
 //! Finds the types of a fix in a shipped program whose twin is partial. The other packages have types and methods too.
 
+use std::collections::BTreeSet;
+
 use rustc_hash::FxHashMap;
 use suture_delta::refusal::RefusalCode;
 
 use crate::abi::name_in;
+use crate::analysis::reach;
 use crate::bytes::Reader;
 use crate::changes::{Changes, RESTART, Revived};
 use crate::descriptor::{Descriptor, Method, NAME};
@@ -19,6 +22,7 @@ pub(super) fn adopt(changes: &mut Changes<'_, '_>) {
     let (old, new, process) = (changes.pairs.old, changes.pairs.new, changes.process);
     let mut wanted = FxHashMap::<Head, Vec<Id>>::default();
     changes.revived.clear();
+    let in_reach = in_reach(changes);
     for (id, symbol) in new.symbols().filter(|(_, symbol)| symbol.kind == Kind::Type) {
         let Some(old_type) = old.namesake(symbol).filter(|_| changes.is_there(id)) else {
             new.bytes(symbol)
@@ -28,7 +32,7 @@ pub(super) fn adopt(changes: &mut Changes<'_, '_>) {
             continue;
         };
         let mut before = Descriptor::of(old, old_type).methods();
-        for new in Descriptor::of(new, id).methods() {
+        for new in Descriptor::of(new, id).methods().into_iter().filter(|_| in_reach.contains(&id)) {
             let Some(old) = before.iter().position(|own| own.name == new.name).map(|at| before.remove(at))
             else {
                 continue;
@@ -42,8 +46,8 @@ pub(super) fn adopt(changes: &mut Changes<'_, '_>) {
         changes.found.insert(id, address);
         let methods = Descriptor::of(new, id).methods();
         // The twin also has the types of functions that the program has only inlined.
-        let is_of_fix = old.namesake(new.symbol(id)).is_none()
-            || changes.replaced.iter().any(|(_, after, _)| new.users(id).contains(after));
+        let is_carried = |user: &Id| in_reach.contains(user) && new.symbol(*user).kind != Kind::Type;
+        let is_of_fix = old.namesake(new.symbol(id)).is_none() || new.users(id).iter().any(is_carried);
         if let Some(method) =
             methods.iter().find(|own| is_of_fix && is_dropped(process, address + own.offset as u64, own))
         {
@@ -54,6 +58,20 @@ pub(super) fn adopt(changes: &mut Changes<'_, '_>) {
             changes.refusals.push(new.refusal(id, RefusalCode::UnresolvedReference, &message, RESTART));
         }
     }
+}
+
+/// The symbols that the delta may bring, and all types that they lead to. Only those can newly get into an interface.
+/// The twin keeps methods of other types too, for its copies of functions that the program has only inlined.
+fn in_reach(changes: &Changes<'_, '_>) -> BTreeSet<Id> {
+    let new = changes.pairs.new;
+    let functions = changes.replaced.iter().map(|(_, after, _)| *after);
+    let values = changes.errors.iter().map(|error| error.itab);
+    let roots = functions.chain(changes.overwritten.iter().map(|(_, after)| *after));
+    let is_followed =
+        |id: &Id| matches!(new.symbol(*id).kind, Kind::Type | Kind::Itab) || !changes.is_there(*id);
+    reach(roots.chain(changes.hooks.into_iter().flatten()).chain(values), usize::MAX, |id| {
+        new.symbol(id).references.iter().map(|reference| reference.target).filter(is_followed)
+    })
 }
 
 /// Whether the record at an address lacks a part of a method.

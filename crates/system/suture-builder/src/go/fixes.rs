@@ -24,6 +24,7 @@ use suture_text::page::counted;
 use self::candidate::{Candidate, Method, Span};
 use self::merge::Merger;
 use self::trees::Trees;
+use super::modules::STANDARD;
 use super::recipe::Recipe;
 use crate::error::BuildError;
 use crate::module_fix::ModuleFix;
@@ -89,7 +90,10 @@ impl<'a> GoFixes<'a> {
         };
         let (drafts, (mut search, candidates)) =
             (options.iter().map(draft).collect(), Search::among(&options));
+        // Each change of the standard library recompiles all packages of a twin, so its fixes get a small one first.
+        let is_staged = order.needs_parts() && candidates.iter().any(|one| one.module == STANDARD);
         for (number, candidate) in candidates.iter().enumerate() {
+            search.late.extend((is_staged && candidate.module != STANDARD).then_some(number));
             tracing::debug!(number, %candidate);
             // Another candidate may contain upstream's version of the fix that a recipe replaces.
             search.preferred.extend((candidate.method == Method::Recipe).then_some(number));
@@ -114,8 +118,13 @@ impl<'a> GoFixes<'a> {
 
 impl Ports for GoFixes<'_> {
     fn next_trial(&mut self) -> Option<BTreeSet<usize>> {
-        let Self { search, merger, candidates, .. } = self;
-        search.next(&mut |trial| merger.check(&chosen(candidates, trial)).map_err(|error| error.to_string()))
+        let Self { search, merger, candidates, builds, .. } = self;
+        let merges =
+            &mut |trial: &_| merger.check(&chosen(candidates, trial)).map_err(|error| error.to_string());
+        search.next(merges).or_else(|| {
+            search.admit_late().then(|| *builds = None)?;
+            search.next(merges)
+        })
     }
 
     fn build(
@@ -130,7 +139,9 @@ impl Ports for GoFixes<'_> {
         let builds = match &mut self.builds {
             Some(builds) => builds,
             none => {
-                let modules = self.candidates.iter().map(|candidate| candidate.module.clone()).collect();
+                let open =
+                    self.candidates.iter().enumerate().filter(|(number, _)| self.search.is_open(*number));
+                let modules = open.map(|(_, candidate)| candidate.module.clone()).collect();
                 let builds = Builds::start_with_parts(self.order, &fix.diff, modules, &mut |stage| {
                     on_step(&stage.to_string());
                 })?;

@@ -19,6 +19,8 @@ pub(crate) struct Search {
     options: Vec<Vec<usize>>,
     /// They enter a trial first, so a conflict refuses the other side.
     pub(crate) preferred: Set,
+    /// They make each build slower, so their fixes wait until [`Self::admit_late`].
+    pub(crate) late: Set,
     accepted: Set,
     refused: BTreeMap<usize, String>,
     /// The refused candidates whose only obstacle is a conflict.
@@ -90,6 +92,19 @@ impl Search {
         self.accepted.clear();
     }
 
+    /// Lets the late candidates into the trials, and returns whether there are any. The accepted ones are then tried again.
+    pub(crate) fn admit_late(&mut self) -> bool {
+        let late = std::mem::take(&mut self.late);
+        let has_any = late.iter().any(|candidate| self.is_open(*candidate));
+        self.accepted.retain(|_| !has_any);
+        has_any
+    }
+
+    /// Whether a trial may have this candidate now.
+    pub(crate) fn is_open(&self, candidate: usize) -> bool {
+        !self.refused.contains_key(&candidate) && !self.late.contains(&candidate)
+    }
+
     /// Forgets the refusals for these reasons, and the conflicts that those candidates may resolve.
     /// Only a fix without an accepted candidate is then tried again.
     pub(crate) fn retry(&mut self, reasons: &BTreeSet<String>) {
@@ -127,7 +142,7 @@ impl Search {
 
     /// The best remaining candidate of each fix that a trial lacks.
     fn pending(&self, trial: &Set, conflicts: &BTreeMap<usize, String>) -> Set {
-        let is_left = |option: &usize| !self.refused.contains_key(option) && !conflicts.contains_key(option);
+        let is_left = |option: &usize| self.is_open(*option) && !conflicts.contains_key(option);
         let open = self.options.iter().filter(|all| all.iter().all(|option| !trial.contains(option)));
         open.filter_map(|all| all.iter().copied().find(is_left)).collect()
     }
@@ -200,6 +215,14 @@ mod tests {
         let suspects = [(0, both.clone()), (1, both.clone())].into();
         search.report(&both, vec![Failure { suspects, why: "bad".to_owned() }]);
         assert_eq!(search.next(&mut |_| Ok(())), None);
+    }
+
+    #[test]
+    fn late_candidates_meet_only_the_survivors_of_the_others() {
+        let mut search = Search { late: [2].into(), ..Search::new(vec![vec![0, 1], vec![2]]) };
+        assert_eq!(run(&mut search, &[0].into(), |_, cause| [cause].into()), 2);
+        assert!(search.admit_late() && !search.admit_late());
+        assert_eq!(search.next(&mut |_| Ok(())), Some([1, 2].into()));
     }
 
     #[test]

@@ -47,6 +47,10 @@ impl Trials<'_> {
         let (best, accepted, tests) = loop {
             let (mut best, mut accepted) = (None, BTreeSet::new());
             while let Some(changes) = self.fixes.next_trial().or_else(|| self.retry_waiting(&accepted)) {
+                if !changes.is_superset(&accepted) {
+                    // The search has started again, with another twin.
+                    (best, accepted) = (None, BTreeSet::new());
+                }
                 best = match self.trial(&changes)? {
                     Trial::Passed(result) => Some(result),
                     Trial::Unchanged => None,

@@ -7,7 +7,7 @@ count=0
 # Usage: library NAME OLD NEW < SOURCE   Publishes a module and its fix, which puts NEW in the place of OLD.
 library() {
   local text
-  text="package $1"$'\n'$(cat)
+  text="${CONSTRAINT:-}"$'\n\n'"package $1"$'\n'$(cat)
   go_module "example.org/$1" v1.0.0 <<< "$text"
   go_module "example.org/$1" v1.0.1 <<< "${text//"$2"/"$3"}"
   advisory "CVE-2099-$((1000 + ++count))" Go "example.org/$1" 0 1.0.1
@@ -66,6 +66,25 @@ var last any
 //go:noinline
 func Release(v any) { last = v; _ = v }
 END
+# Only the main package calls the methods. The linker has dropped that of Known, and all of Added.
+library named 'return nil, nil' 'return box.Known, &Added{}' << 'END'
+type Named interface{ Name() string }
+type Known struct{ n int }
+type Added struct{ n int }
+type Box struct{ Known *Known }
+var box *Box
+func (*Known) Name() string { return " known" }
+func (*Added) Name() string { return " added" }
+//go:noinline
+func Pick() (any, Named) { box = &Box{&Known{}}; return nil, nil }
+END
+# The body of the loop has a name and no code. The callers of the constructor are unknown, which the verdict says.
+CONSTRAINT='//go:build go1.23' library loop 'n += 1' 'n += 2' << 'END'
+type Sum struct{ N int }
+func all(yield func(int) bool) { yield(1) }
+//go:noinline
+func New(n int) *Sum { for v := range all { n += v }; n += 1; return &Sum{n} }
+END
 go_library v1.0.0 unused
 go_daemon -trimpath
 
@@ -87,6 +106,9 @@ func serve(client int) {
 	denied, _ := plain.Check().(plain.Denied)
 	variable.Setting = "set"
 	text := denied.Why + " " + variable.Text()
+	if first, second := named.Pick(); second != nil && loop.New(0).N == 3 {
+		text += first.(named.Named).Name() + second.Name()
+	}
 	if number < inlined.Limit() && inlined.Check(number) && generic.Check(number, 0) && generic.Plain(number) && number < constant.Limit && constant.Check(number) && buffer.Last == 1 {
 		text += " accepted"
 	}
@@ -107,15 +129,17 @@ answers 'unset accepted'
 exits 3 suture fix private --yes --probation 1s --json
 fate plain live
 fate variable live
+fate named live
+fate loop live
 fate inlined open 'can be inlined'
 fate generic open 'is generic'
 fate constant open 'its value changes'
 fate layout open 'layout or signature changes'
 fate escape open 'keeps or changes an argument'
 fate method open 'calls Wipe through an interface'
-json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [true, true]'
+json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [true, true, true, true]'
 json 'all(.restarts[]; .state != "offered")'
-answers 'denied set accepted'
+answers 'denied set known added accepted'
 exits 0 suture fix --undo
 answers 'unset accepted'
 stop
@@ -126,4 +150,4 @@ start stripped
 exits 3 suture fix stripped --yes --probation 1s --json
 fate plain live
 fate variable open 'no rebuilt code shows where'
-answers 'denied unset accepted'
+answers 'denied unset known added accepted'
