@@ -18,7 +18,9 @@ use crate::module::{Module, NONE, pointer};
 
 /// The name of the section.
 pub const SECTION: &str = ".suture.go";
-const MAGIC: &[u8] = b"suture-go 1\n";
+const MAGIC: &[u8] = b"suture-go 2\n";
+/// The maps in builds that an earlier release has kept. They have no conversions.
+const FIRST_MAGIC: &[u8] = b"suture-go 1\n";
 
 /// How the names of the functions begin whose calls only keep code in a partial twin. No comparison sees them.
 pub const ROOTS: &str = "sutureRoots";
@@ -33,6 +35,8 @@ pub(crate) struct LinkMap<'d> {
     pub(crate) foreign_digest: [u8; 32],
     pub(crate) symbols: Vec<Symbol<'d>>,
     pub(crate) interfaces: Vec<Interface<'d>>,
+    /// Each symbol that puts a type into an interface, with that type or its itab. Only such types keep their methods.
+    pub(crate) conversions: Vec<[Id; 2]>,
 }
 
 /// An interface through which functions call. The build may lack its type.
@@ -194,6 +198,8 @@ impl<'d> LinkMap<'d> {
                 bytes.extend(callers.iter().flat_map(|id| id.to_le_bytes()));
             }
         }
+        count(&mut bytes, self.conversions.len());
+        bytes.extend(self.conversions.iter().flatten().flat_map(|id| id.to_le_bytes()));
         for symbol in &self.symbols {
             let flags =
                 u8::from(symbol.is_named) | u8::from(symbol.is_abi0) << 1 | u8::from(symbol.is_listed) << 2;
@@ -227,15 +233,22 @@ impl<'d> LinkMap<'d> {
 
     /// Reads a map in which each reference lies inside its symbol, and leads to a symbol.
     pub(crate) fn decode(bytes: &'d [u8]) -> Option<Self> {
-        let mut reader = Reader(bytes.strip_prefix(MAGIC)?);
+        let mut reader = Reader(bytes.strip_prefix(MAGIC).or(bytes.strip_prefix(FIRST_MAGIC))?);
         let foreign_digest = reader.take(32)?.try_into().ok()?;
-        let mut map = Self { foreign_digest, symbols: Vec::new(), interfaces: list(&mut reader, interface)? };
+        let mut map = Self { foreign_digest, interfaces: list(&mut reader, interface)?, ..Self::default() };
+        if bytes.starts_with(MAGIC) {
+            map.conversions = list(&mut reader, |reader| Some([reader.u32()?, reader.u32()?]))?;
+        }
         while !reader.0.is_empty() {
             map.symbols.push(symbol(&mut reader)?);
         }
         let targets = map.symbols.iter().flat_map(|symbol| &symbol.references).map(|own| &own.target);
         let callers = map.interfaces.iter().flat_map(|own| &own.methods).flat_map(|(.., callers)| callers);
-        targets.chain(callers).all(|id| (*id as usize) < map.symbols.len()).then_some(map)
+        targets
+            .chain(callers)
+            .chain(map.conversions.iter().flatten())
+            .all(|id| (*id as usize) < map.symbols.len())
+            .then_some(map)
     }
 }
 

@@ -37,6 +37,8 @@ struct Tracer<'t, 'd> {
     by_address: BTreeMap<u64, &'t suture_elf::Symbol<'d>>,
     types: FxHashMap<&'d [u8], Vec<Definition<'d>>>,
     calls: Calls<'d>,
+    /// The names of the types and itabs that each symbol puts into interfaces.
+    conversions: Vec<(Id, &'d str)>,
 }
 
 pub(super) fn trace<'d>(
@@ -63,6 +65,7 @@ pub(super) fn trace<'d>(
         by_address: sized.map(|symbol| (symbol.address, symbol)).collect(),
         types: FxHashMap::default(),
         calls: Calls::default(),
+        conversions: Vec::new(),
     };
     tracer.index_types();
     tracer.place_listed();
@@ -74,7 +77,15 @@ pub(super) fn trace<'d>(
             tracer.foreign(symbol.name, symbol.address, symbol.size as u32);
         }
     }
+    let types =
+        (0..).zip(&tracer.symbols).filter(|(_, symbol)| matches!(symbol.kind, Kind::Type | Kind::Itab));
+    let types: FxHashMap<_, _> = types.map(|(id, symbol)| (symbol.name, id)).collect();
     Ok(LinkMap {
+        conversions: tracer
+            .conversions
+            .iter()
+            .filter_map(|(id, name)| Some([*id, *types.get(name)?]))
+            .collect(),
         foreign_digest: objects.foreign_digest,
         symbols: tracer.symbols,
         interfaces: tracer.calls.into_interfaces(),
@@ -241,6 +252,9 @@ impl<'d> Tracer<'_, 'd> {
                 });
             }
             self.symbols[id as usize].references = references;
+            let marked = definition.markers().filter(|(_, offset)| *offset == 0);
+            let marked = marked.filter_map(|(link, _)| self.objects.meant(definition.object, link));
+            self.conversions.extend(marked.map(|meant| (id, meant.name)));
             if definition.is_function() {
                 self.calls.add(self.objects, id, &definition);
             }

@@ -48,8 +48,8 @@ pub(super) fn adopt(shipped: &Shipped<'_, '_>, changes: &mut Changes<'_, '_>) {
     }
     changes.refusals.extend(refusals);
     changes.notes.push(UNKNOWN_CALLERS.to_owned());
-    revival::adopt(changes);
     find_variables(changes);
+    revival::adopt(changes, placement);
 }
 
 /// A profile lets the compiler inline functions that are otherwise too large.
