@@ -7,6 +7,7 @@ import (
 	"go/printer"
 	"go/token"
 	"go/types"
+	"regexp"
 	"strings"
 )
 
@@ -150,13 +151,55 @@ func (s *surface) visit(object types.Object, isWhole bool) {
 		}
 		s.follow(object.Type(), true)
 		if isGeneric(object) || s.old.canInline(before) {
-			if isEdited {
+			// The twin has a copy of each exported function that the program has inlined.
+			if isEdited && (isGeneric(object) || !object.Exported() || !s.old.leavesTrace(before)) {
 				refuse("it is generic or can be inlined, its body changes")
 			}
 			s.followUses(before, false)
 		}
 	}
 }
+
+// leavesTrace reports whether a function begins with a call that no compiler removes. The inline tree of each
+// function that has a copy of it then names it, and the comparison of the builds refuses a change.
+func (s *side) leavesTrace(function *ast.FuncDecl) bool {
+	if function == nil || function.Body == nil || len(function.Body.List) == 0 {
+		return false
+	}
+	var first []ast.Expr
+	switch statement := function.Body.List[0].(type) {
+	case *ast.ExprStmt:
+		first = []ast.Expr{statement.X}
+	case *ast.AssignStmt:
+		first = statement.Rhs
+	case *ast.ReturnStmt:
+		first = statement.Results
+	}
+	for _, expression := range first {
+		if call, ok := expression.(*ast.CallExpr); ok && s.staysCall(call.Fun) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *side) staysCall(callee ast.Expr) bool {
+	if selector, ok := callee.(*ast.SelectorExpr); ok {
+		callee = selector.Sel
+	}
+	name, _ := callee.(*ast.Ident)
+	function, ok := s.Uses[name].(*types.Func)
+	if !ok {
+		return false
+	}
+	// The compiler replaces some functions of these packages by instructions.
+	declaration, _ := s.declarations[function].(*ast.FuncDecl)
+	hasIntrinsics := s.Standard && intrinsics.MatchString(s.ImportPath)
+	return function.FullName() == "fmt.Sprintf" ||
+		declaration != nil && declaration.Body != nil && !hasIntrinsics && !isGeneric(function) && !s.canInline(declaration)
+}
+
+var intrinsics = regexp.MustCompile(`^(runtime|math|sync|simd|(crypto/)?internal)(/|$)`)
 
 // followUses visits what a declaration refers to.
 func (s *surface) followUses(node ast.Node, onlyConstants bool) {

@@ -85,6 +85,14 @@ func all(yield func(int) bool) { yield(1) }
 //go:noinline
 func New(n int) *Sum { for v := range all { n += v }; n += 1; return &Sum{n} }
 END
+# Both can be inlined and begin with a call. Only the first is inlined into the main package.
+for name in copied called; do
+  library $name 'check(n, 1000)' 'check(n, 10)' << 'END'
+//go:noinline
+func check(n, limit int) bool { return n < limit }
+func Check(n int) bool { return check(n, 1000) }
+END
+done
 go_library v1.0.0 unused
 go_daemon -trimpath
 
@@ -95,6 +103,7 @@ mkdir checkout
   cat << 'END'
 import "syscall"
 type secret int
+var check = called.Check
 func (secret) Wipe() { println("wiped") }
 //go:noinline
 func serve(client int) {
@@ -109,7 +118,10 @@ func serve(client int) {
 	if first, second := named.Pick(); second != nil && loop.New(0).N == 3 {
 		text += first.(named.Named).Name() + second.Name()
 	}
-	if number < inlined.Limit() && inlined.Check(number) && generic.Check(number, 0) && generic.Plain(number) && number < constant.Limit && constant.Check(number) && buffer.Last == 1 {
+	if !check(number) {
+		text += " checked"
+	}
+	if copied.Check(number) && number < inlined.Limit() && inlined.Check(number) && generic.Check(number, 0) && generic.Plain(number) && number < constant.Limit && constant.Check(number) && buffer.Last == 1 {
 		text += " accepted"
 	}
 	syscall.Write(client, []byte(text+"\n"))
@@ -131,15 +143,17 @@ fate plain live
 fate variable live
 fate named live
 fate loop live
+fate called live
+fate copied open 'it is inlined into main.serve'
 fate inlined open 'can be inlined'
 fate generic open 'is generic'
 fate constant open 'its value changes'
 fate layout open 'layout or signature changes'
 fate escape open 'keeps or changes an argument'
 fate method open 'calls Wipe through an interface'
-json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [true, true, true, true]'
+json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(5) | true]'
 json 'all(.restarts[]; .state != "offered")'
-answers 'denied set known added accepted'
+answers 'denied set known added checked accepted'
 exits 0 suture fix --undo
 answers 'unset accepted'
 stop
@@ -150,4 +164,4 @@ start stripped
 exits 3 suture fix stripped --yes --probation 1s --json
 fate plain live
 fate variable open 'no rebuilt code shows where'
-answers 'denied unset known added accepted'
+answers 'denied unset known added checked accepted'
