@@ -151,11 +151,13 @@ impl Recipe {
             );
         }
         let is_known = |option: &&String| {
-            ["--data ", "--type ", "--value ", "--ignore-symbol "].iter().any(|name| option.starts_with(name))
+            ["--data ", "--type ", "--value ", "--ignore-symbol ", "--brief "]
+                .iter()
+                .any(|name| option.starts_with(name))
         };
         if let Some(option) = self.options.iter().find(|option| !is_known(option)) {
             return Err(format!(
-                "`{option:.100}` is none of --data, --type, --value and --ignore-symbol with a value"
+                "`{option:.100}` is none of --data, --type, --value, --ignore-symbol and --brief with a value"
             ));
         }
         let is_sound = |take: &Take| match (&take.releases, &take.commit) {

@@ -11,6 +11,8 @@ const REWRITE: &str = "--rewrite 1";
 /// No option either: Suture makes this choice for a fix that would have to wait for a connection.
 const UNREDIRECTED: &str = "--unredirected";
 const IGNORE: &str = "--ignore-symbol";
+/// Only a recipe has it. It chooses among fixes and changes no delta, so it isn't recorded.
+const BRIEF: &str = "--brief";
 
 /// What the author says about a change that would be refused otherwise.
 #[derive(Debug, Clone, Default, serde::Serialize, serde::Deserialize)]
@@ -24,6 +26,9 @@ pub struct Choices {
     /// The changed functions of Go whose old callers keep the old version.
     #[serde(default)]
     pub unredirected: Vec<String>,
+    /// The functions of Go whose calls end soon, so that a switch may wait for them.
+    #[serde(skip)]
+    pub brief: Vec<String>,
     /// The only classes to take from a jar.
     pub classes: Vec<String>,
     /// Each new field with its value in live objects.
@@ -54,7 +59,7 @@ impl Choices {
     pub fn read(choices: &[String]) -> Result<Self, String> {
         let (mut data, mut types, mut ignore_symbol, mut classes, mut values) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        let mut unredirected = Vec::new();
+        let (mut unredirected, mut brief) = (Vec::new(), Vec::new());
         for choice in choices.iter().filter(|choice| *choice != REWRITE) {
             match choice.split_once(' ') {
                 Some((DATA, value)) => data.push(value.parse()?),
@@ -63,6 +68,7 @@ impl Choices {
                 Some((CLASS, value)) => classes.push(value.to_owned()),
                 Some((IGNORE, value)) => ignore_symbol.push(value.to_owned()),
                 Some((UNREDIRECTED, value)) => unredirected.push(value.to_owned()),
+                Some((BRIEF, value)) => brief.push(value.to_owned()),
                 _ => return Err(format!("`{}` is not a choice that is known", choice.escape_debug())),
             }
         }
@@ -71,6 +77,7 @@ impl Choices {
             types,
             ignore_symbol,
             unredirected,
+            brief,
             classes,
             values,
             rewrite: choices.iter().any(|choice| choice == REWRITE).then(Vec::new),

@@ -121,15 +121,16 @@ impl Trials<'_> {
         Some(trial)
     }
 
-    fn lasting_waits(&mut self, report: &Report) -> Vec<Complaint> {
-        self.waits.found.extend_from_slice(&report.parked.waits);
+    fn lasting_waits(&mut self, report: &Report, brief: &[String]) -> Vec<Complaint> {
+        let lasting = || report.parked.waits.iter().filter(|wait| !brief.contains(&wait.function));
+        self.waits.found.extend(lasting().cloned());
         let complaint = |wait: &LastingWait| {
             let is_changed = report.changed.iter().any(|changed| changed.name == wait.function);
             let cause =
                 wait.partners.iter().find(|name| !is_changed && !name.is_empty()).unwrap_or(&wait.function);
             Complaint::about(cause, reason(wait))
         };
-        report.parked.waits.iter().map(complaint).collect()
+        lasting().map(complaint).collect()
     }
 
     /// The accepted changes that alter the program, and those that are known to leave it as it is.
@@ -168,15 +169,13 @@ impl Trials<'_> {
             Ok(Trial::Failed(complaints)) => return Ok(Trial::Failed(complaints)),
             Err(error) => return Err(failure(&error)),
         };
-        let (compared, pair) = rewrite::compare(
-            self.artifact,
-            pair,
-            self.fixes.builds(),
-            &Settings { choices, ..self.settings.clone() },
-            self.observer,
-        )?;
-        let (refusals, waits) =
-            (Complaint::of_report(&compared.report), self.lasting_waits(&compared.report));
+        let settings = Settings { choices, ..self.settings.clone() };
+        let (compared, pair) =
+            rewrite::compare(self.artifact, pair, self.fixes.builds(), &settings, self.observer)?;
+        let (refusals, waits) = (
+            Complaint::of_report(&compared.report),
+            self.lasting_waits(&compared.report, &settings.choices.brief),
+        );
         let complaints = [refusals, self.old_state(&pair, &compared), waits].concat();
         Ok(match compared.delta {
             _ if !complaints.is_empty() => Trial::Failed(complaints),

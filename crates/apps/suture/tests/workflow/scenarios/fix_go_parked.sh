@@ -100,3 +100,13 @@ exec 3<> /dev/tcp/127.0.0.1/7001
 read -r -u 3
 exits 0 suture fix --undo --yes
 answers old
+
+# A recipe can vouch that the function returns soon.
+exec 3>&-
+rm "$ADVISORIES"/CVE-2099-000[12].json
+recipe CVE-2099-0003 example.org/answer 1.0.0 << 'END'
+options = ['--brief example.org/answer.Worker', '--brief example.org/answer.step']
+take = [{ releases = '1.0.2..1.0.3' }]
+END
+exits 0 suture fix goserver --yes --probation 1s --json
+states patched
