@@ -56,6 +56,8 @@ propose_and_approve() {
   # Some fixes need a restart, which the exit code says.
   suture propose "$daemon" --json --risk 'Clients that send malformed input are disconnected.' "${options[@]}" > proposal.json ||
     [ $? = 3 ] || fail "nothing was proposed: $(< proposal.json)"
+  refusal=$(jq --raw-output '.proposals[0].progress.failed? // empty' proposal.json)
+  [ -z "$refusal" ] || fail "the live patch was refused: $refusal"
   rollout=$(jq --raw-output --exit-status '.proposals[0].name' proposal.json)
   before=$(elections)
   echo "\$ suture approve $daemon"
