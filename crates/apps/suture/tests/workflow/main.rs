@@ -66,6 +66,7 @@ scenarios! {
     scan_linked
     team_builder
     team_exposure
+    team_go_checkout
     team_jars
     team_proposal
     team_recipe
