@@ -19,7 +19,7 @@ const INSTANCES_MAX: usize = 64;
 /// The processes by their names, without those of the kernel.
 pub fn by_name(pids: &[i32]) -> BTreeMap<String, Vec<i32>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
-    for pid in pids.iter().copied().filter(|pid| suture_os::process::runs_a_program(*pid)) {
+    for pid in pids.iter().copied().filter(|pid| crate::namespaces::is_of_node(*pid)) {
         all.entry(software::name(pid)).or_default().push(pid);
     }
     all

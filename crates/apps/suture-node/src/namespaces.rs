@@ -7,7 +7,12 @@ use suture_os::process;
 
 /// Whether a process is a copy in a rehearsal, which only that rehearsal may patch.
 pub(crate) fn is_rehearsed(pid: i32) -> bool {
-    is_sandboxed(pid) && fs::metadata(format!("{}/root/run/rehearsal/suture", directory(pid))).is_ok()
+    fs::metadata(format!("{}/root/run/rehearsal/suture", directory(pid))).is_ok() && is_sandboxed(pid)
+}
+
+/// Whether a process runs a program outside a rehearsal. A copy that exits meanwhile loses its program before its root.
+pub(crate) fn is_of_node(pid: i32) -> bool {
+    !is_rehearsed(pid) && process::runs_a_program(pid)
 }
 
 /// Whether `suture` has started a process in a network of its own, as it does for a rehearsal or a build.

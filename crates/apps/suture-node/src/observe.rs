@@ -9,7 +9,7 @@ use suture_host::Failure;
 use suture_host::engine::engine;
 use suture_host::processes;
 
-use crate::namespaces::network;
+use crate::namespaces::{is_of_node, is_rehearsed, network};
 
 /// The suffix that the kernel adds to the path of a removed or replaced program.
 const DELETED: &str = " (deleted)";
@@ -56,7 +56,8 @@ impl Observer {
         // Without a stamp, the process is examined again when events are lost.
         self.known.insert(pid, Vec::new());
         let origin = || Origin { arguments: arguments(pid), network: network(pid), ..Origin::default() };
-        is_wanted(&build).then(|| Process { origin: origin(), ..process(pid, vec![build], Vec::new()) })
+        (is_wanted(&build) && !is_rehearsed(pid))
+            .then(|| Process { origin: origin(), ..process(pid, vec![build], Vec::new()) })
     }
 
     /// The build-id of the program that a process runs; empty if it has none.
@@ -86,7 +87,7 @@ impl Observer {
     pub(crate) fn look(&mut self, pid: i32, is_wanted: &dyn Fn(&str) -> bool) -> Look {
         self.known.insert(pid, exec_stamp(pid));
         self.inaccessible.remove(&pid);
-        if crate::namespaces::is_rehearsed(pid) {
+        if is_rehearsed(pid) {
             return Look::Unseen;
         }
         let target = match engine().examine(pid) {
@@ -195,7 +196,7 @@ pub(crate) fn covered(rules: &[PatchRule], scope: Option<&BTreeSet<i32>>) -> Res
     let mut pids = within(scope)?;
     pids.retain(|pid| {
         let process = process(*pid, Vec::new(), Vec::new());
-        rules.iter().any(|rule| rule.may_be_for(&process)) && suture_os::process::runs_a_program(*pid)
+        rules.iter().any(|rule| rule.may_be_for(&process)) && is_of_node(*pid)
     });
     Ok(pids)
 }

@@ -21,3 +21,17 @@ team() {
 
 # Usage: token_in KEY   Prints the token of a join line in the last output.
 token_in() { jq --raw-output "$1"' | split(" ") | last' <<< "$OUT"; }
+
+# Usage: rehearsal_copy PROGRAM   Starts a daemon in a sandbox like that of a rehearsal, which lasts until the end. Sets $COPY.
+rehearsal_copy() {
+  local starter
+  starter=$(mktemp -d)/suture
+  cp "$(which unshare)" "$starter"
+  # shellcheck disable=SC2016
+  "$starter" --fork unshare --net --mount sh -ec \
+    'ip link set lo up; mount -t tmpfs tmpfs /run; install -D /dev/null /run/rehearsal/suture; exec "$0"' "$1" &
+  eventually pgrep --parent $! --exact "$1"
+  COPY=$(pgrep --parent $!)
+  disown
+  eventually nsenter --target "$COPY" --net bash -c ': < /dev/tcp/127.0.0.1/7001'
+}

@@ -7,6 +7,7 @@ rust_daemon
 rust_library 1.0.1 fixed
 advisory CVE-2099-0001 crates.io answer 0.0.0-0 1.0.1
 start rustserver
+rehearsal_copy rustserver
 team
 exits 0 suture join "$NODE_TOKEN" --daemon rustserver --json
 json '[.daemons[].name] == ["rustserver"]'
@@ -30,6 +31,7 @@ exits 0 suture case show "${case##*/}" --cases "${case%/*}"
 prints CVE-2099-0001
 grep 'read delta' "$case/timeline.jsonl"
 exits 5 suture exposure CVE-2099-0001
+omits "rustserver $COPY"
 # A second `propose` keeps the scan of the patched program.
 exits 0 suture propose
 exits 0 by rob suture approve rustserver --dry-run
@@ -43,12 +45,15 @@ exits 0 by rob suture approve rustserver --yes --reason 'The daemon has no peers
 json '.outcome == "approved"'
 exits 0 timeout 5m suture rollout watch "$(jq --raw-output .name <<< "$OUT")"
 answers fixed
+rehearsal_copy rustserver
 eventually exits 0 suture exposure
 exits 0 suture exposure
 prints '1 verified by a probe'
 exits 0 suture ps --outdated --pid "$PID" --json
 json '[.verdicts[].evidence] == ["verified"]'
 rm /var/lib/suture/sources/rustserver.rehearsal.toml
+exits 0 nsenter --target "$COPY" --net bash -c 'cat < /dev/tcp/127.0.0.1/7001'
+prints vulnerable
 exits 0 suture revert --all
 prints "the fleet's agent will apply the patch again"
 eventually answers fixed
