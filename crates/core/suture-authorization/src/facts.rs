@@ -32,6 +32,11 @@ pub fn class(facts: &Facts) -> Class {
     compute(facts).class
 }
 
+/// Whether this path alone makes a patch [`Class::Replicated`].
+pub fn is_replicated(path: &CriticalPath) -> bool {
+    class_of(&touch(path)) == Class::Replicated
+}
+
 /// Explains the consensus class of a patch. Each sentence names code that its strictest deltas
 /// touch, or why that is unknown.
 pub fn because(patch: &Patch) -> Vec<String> {

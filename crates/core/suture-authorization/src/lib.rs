@@ -32,7 +32,7 @@ pub use admission::{admit, undecided};
 pub use authority::{Authority, AuthorityError, AuthorityFiles, NODE_BYTES_MAX, rules_digest};
 pub use authorize::{Authorization, AuthorizeError, Use, authorize};
 pub use case::{CaseView, Routed, Rules, route_of, view};
-pub use facts::{because, class, touches, unseen};
+pub use facts::{because, class, is_replicated, touches, unseen};
 pub use patch::{Gaps, Patch, PatchError};
 pub use refusal::ActiveRefusal;
 pub use unverifiable::UnverifiableLines;

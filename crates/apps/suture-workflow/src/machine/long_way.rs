@@ -9,21 +9,21 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
-use suture_host::comparison::{PROJECT_FILE, Settings};
-use suture_host::pipeline::{self, Outcome, Request, Subject};
+use suture_host::comparison::PROJECT_FILE;
+use suture_host::pipeline::{self, Outcome, Request};
 
 use super::{is_root, scratch, write};
 use crate::Voice;
 
 /// Runs the build pipeline in a child. `marks` is the text of `suture.toml`, unless the source tree has that file.
 pub(crate) fn build(
-    subject: Subject,
+    request: impl Into<Request>,
     marks: Option<&str>,
     needs_root: bool,
     voice: &dyn Voice,
 ) -> Result<Outcome, Failure> {
     const REQUEST: &str = "request.json";
-    let request = serde_json::to_vec(&Request { subject, comparison: Settings::default(), if_changed: true })
+    let request = serde_json::to_vec(&request.into())
         .map_err(|error| Failure::usage("the build request can't be written").why(&error))?;
     let work = scratch()?;
     write(&work.path().join(REQUEST), 0o644, request)?;

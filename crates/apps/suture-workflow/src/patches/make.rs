@@ -24,7 +24,7 @@ pub(crate) struct Maker<'a> {
     pub(crate) marks: Option<&'a str>,
     /// The services of this machine. Their files are taken as they run.
     pub(crate) local: &'a [Running],
-    /// Whether somebody reads the source change.
+    /// Whether somebody reads the source change, before it is rolled out in stages.
     pub(crate) is_reviewed: bool,
     pub(crate) voice: &'a dyn Voice,
 }

@@ -3,7 +3,7 @@
 use suture_advisory::recipe::{Recipe, Take};
 use suture_fleet_api::proposal::plain;
 use suture_host::Failure;
-use suture_host::pipeline::{Outcome, Ported};
+use suture_host::pipeline::{Outcome, Ported, Request};
 use suture_proposal::update::{Fate, Step};
 use suture_proposal::upstream::sentences;
 use suture_text::page::{clean, counted};
@@ -35,7 +35,8 @@ impl Maker<'_> {
         };
         self.voice.step(&format!("{}: porting the fix of each vulnerability", job.target.path));
         let subject = job.ecosystem.port(&job, fixes, self.witnesses(job.target))?;
-        let (results, built) = match long_way::build(subject, self.marks, false, self.voice)? {
+        let request = Request { is_staged: self.is_reviewed, ..subject.into() };
+        let (results, built) = match long_way::build(request, self.marks, false, self.voice)? {
             Outcome::Ported(results, built) if results.len() == tried.len() => (results, built),
             _ => return Err(Failure::unexpected("the build has given no verdict")),
         };

@@ -179,7 +179,12 @@ impl BuildArgs {
         } else {
             Subject::Package(self.package())
         };
-        Request { subject, comparison: self.comparison.settings(), if_changed: self.if_changed }
+        Request {
+            subject,
+            comparison: self.comparison.settings(),
+            if_changed: self.if_changed,
+            is_staged: false,
+        }
     }
 
     fn project(&self) -> Project {

@@ -67,6 +67,7 @@ scenarios! {
     team_builder
     team_exposure
     team_go_checkout
+    team_go_consensus
     team_jars
     team_proposal
     team_recipe

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use suture_builder::{Complaint, FixState, Pair, Ports, Tester, Trial};
-use suture_delta::report::{LastingWait, Report};
+use suture_delta::report::{CriticalPath, LastingWait, Report};
 use suture_proposal::update::Fate;
 
 use super::{Built, Observer, Outcome, Ported, obstacles, rewrite};
@@ -22,6 +22,7 @@ pub(super) struct Trials<'a> {
     pub(super) observer: &'a mut dyn Observer,
     /// The JVMs that say which conditions of a trial hold.
     pub(super) witnesses: &'a [i32],
+    pub(super) is_staged: bool,
     pub(super) waits: Waits,
 }
 
@@ -176,7 +177,9 @@ impl Trials<'_> {
             Complaint::of_report(&compared.report),
             self.lasting_waits(&compared.report, &settings.choices.brief),
         );
-        let complaints = [refusals, self.old_state(&pair, &compared), waits].concat();
+        let complaints =
+            [refusals, self.old_state(&pair, &compared), waits, self.consensus_changes(&compared.report)]
+                .concat();
         Ok(match compared.delta {
             _ if !complaints.is_empty() => Trial::Failed(complaints),
             None => Trial::Unchanged,
@@ -185,6 +188,24 @@ impl Trials<'_> {
                 pair,
             )),
         })
+    }
+
+    /// The changes with which a patched member may decide otherwise than the rest of its group.
+    fn consensus_changes(&self, report: &Report) -> Vec<Complaint> {
+        let mut paths: Vec<_> = report
+            .critical
+            .iter()
+            .filter(|path| self.is_staged && suture_authorization::is_replicated(path))
+            .collect();
+        paths.sort_by_key(|path| path.path.len());
+        let complaint = |path: &CriticalPath| {
+            let why = format!(
+                "it changes consensus code ({}), so members with and without it might disagree",
+                path.told(" calls ")
+            );
+            Complaint::about(&path.function, why)
+        };
+        paths.into_iter().map(complaint).collect()
     }
 
     /// The changes that would keep the whole patch from protecting.

@@ -112,7 +112,7 @@ fn compiled_jar(
             let fixes = &mut JarFixes::fetch(name, running, fixes, &mut |what| observer.step(what)).map_err(failed)?;
             let artifact = &fixes.path();
             observer.artifact(artifact)?;
-            Trials { fixes, artifact, settings, observer, witnesses, waits: Waits::default() }.run()
+            Trials { fixes, artifact, settings, observer, witnesses, is_staged: request.is_staged, waits: Waits::default() }.run()
         }
         (Release::Maven(name, running), PackageFix::Patches(paths)) if single_patch(paths).is_some() => {
             let patch = files::read(&paths[0], "the patch")?;

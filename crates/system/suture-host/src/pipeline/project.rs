@@ -55,8 +55,16 @@ pub(super) fn run(
                     observer.step(what);
                 },
             );
-            return Trials { fixes, artifact, settings, observer, witnesses: &[], waits: Waits::default() }
-                .run();
+            return Trials {
+                fixes,
+                artifact,
+                settings,
+                observer,
+                witnesses: &[],
+                is_staged: request.is_staged,
+                waits: Waits::default(),
+            }
+            .run();
         }
         ProjectFix::Modules { changes, only } => {
             if recipe().is_err() && suture_builder::has_locked_crates(source) && !only.is_empty() {

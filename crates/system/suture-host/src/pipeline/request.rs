@@ -20,6 +20,14 @@ pub struct Request {
     pub comparison: Settings,
     /// Whether a version that leaves the file as it is gives an outcome instead of a failure.
     pub if_changed: bool,
+    /// Whether the members of a group get the patch one by one. Advised fixes of consensus code are then left out.
+    pub is_staged: bool,
+}
+
+impl From<Subject> for Request {
+    fn from(subject: Subject) -> Self {
+        Self { subject, comparison: Settings::default(), if_changed: true, is_staged: false }
+    }
 }
 
 /// What is built.
