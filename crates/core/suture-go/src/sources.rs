@@ -66,6 +66,10 @@ impl<'d> Program<'_, 'd> {
         for (_, end) in &calls {
             let (first, mut offset, mut inner) = (all.len(), start, u64::MAX);
             while let Ok(index) = u64::try_from(at(&calls, offset)) {
+                // A call in the initial value of a variable has no instruction in its caller, and so the offset 0.
+                if offset == 0 && index >= inner {
+                    break;
+                }
                 // A call comes after the one that it is inlined into.
                 inner = Some(index).filter(|index| *index < inner)?;
                 let len = layout.inlined.len as u64;

@@ -12,7 +12,23 @@ advisory CVE-2099-0002 Go example.org/rule 0 1.0.1
 go_daemon -trimpath
 cp -r modules/example.org/goserver@v1.0.0 checkout
 echo 'require example.org/rule v1.0.0' >> checkout/go.mod
-printf '%s\n' 'package main' 'import "example.org/rule"' '//go:noinline' 'func decide() string { return rule.Text() }' > checkout/decide.go
+# The initialiser begins with inlined code that has no caller, which must not count as a gap in the analysis.
+cat > checkout/decide.go << 'END'
+package main
+
+import "example.org/rule"
+
+type value struct{ kind, number uint64 }
+
+func raw(number int64) uint64 { return uint64(number) }
+func wrap(number int64) value { return value{kind: 1, number: raw(number)} }
+func outer(number int) value  { return wrap(int64(number)) }
+
+var one = outer(1)
+
+//go:noinline
+func decide() string { return rule.Text()[one.number-1:] }
+END
 sed -i 's/answer.Text()/&+decide()/' checkout/source.go
 echo 'critical.functions = ["main.decide"]' > checkout/suture.toml
 go build -C checkout -mod=mod -trimpath -o "$WORK/bin/goserver"
@@ -24,5 +40,6 @@ exits 0 suture join "$NODE_TOKEN" --daemon goserver
 exits '[03]' suture propose goserver --risk 'The answer changes.' --json
 json '.proposals[0].closed == ["CVE-2099-0001"]'
 prints 'it changes consensus code (main.decide calls example.org/rule.Text)'
+exits 1 grep -r 'debug information is missing' "$HOME/.config/suture/cases"
 exits 0 by rob suture approve goserver --yes --reason 'It changes one text.'
 eventually answers 'fixed rule 0'
