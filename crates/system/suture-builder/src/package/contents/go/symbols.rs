@@ -11,8 +11,8 @@ use super::word;
 /// How `runtime.pcHeader` begins on x86-64, after the byte that tells its version.
 const MAGIC: &[u8] = b"\xff\xff\xff\0\0\x01\x08";
 const HEADER_LEN: u64 = 72;
-/// A program with more names, or with a longer one, is not analysed.
-const NAMES_MAX: usize = 500_000;
+/// A program with more names, or with a longer one, is not analysed. A method has two, and Vault about a million.
+const NAMES_MAX: usize = 4_000_000;
 const NAME_LEN_MAX: usize = 2000;
 
 /// `None` unless the names are known to be complete.
@@ -222,6 +222,12 @@ mod tests {
                 "{name}"
             );
         }
+    }
+
+    #[test]
+    fn a_program_as_large_as_vault_is_analysed() {
+        let functions = "runtime.main\0".to_owned() + &"a.T.F\0".repeat(550_000);
+        assert!(!read(".gopclntab", &functions).unwrap().has_package("absent"));
     }
 
     #[test]
