@@ -16,7 +16,7 @@ zookeeper-demo: ## rolls a security fix over three stock ZooKeeper members under
 nats-demo: setup ## gives three members of a released nats-server all live fixes under load, by one propose and one approve (needs root; a quarter of an hour)
 	@programs=$$(scripts/build suture); demo/nats/run $$programs/suture $(CACHE)/nats
 
-etcd-release-demo: setup ## the same for three members of etcd as its vendor builds it, which `propose` still refuses (needs root; half an hour)
+etcd-release-demo: setup ## the same for three members of etcd as its vendor builds it, and rolls them back (needs root; half an hour)
 	@programs=$$(scripts/build suture); demo/etcd/run $$programs/suture $(CACHE)/etcd-release
 
 kubernetes-demo: setup ## installs the chart in a throwaway cluster, and patches three NATS pods under load (needs root; a quarter of an hour); GROUP=zookeeper

@@ -28,7 +28,7 @@ use crate::names;
 use crate::program::Program;
 
 /// The section in which a shipped program carries its twin to the comparison.
-const SECTION: &str = ".suture.go.twin";
+pub const SECTION: &str = ".suture.go.twin";
 /// A longer text is an embedded file.
 const STAMP_LEN_MAX: usize = 1000;
 /// The note of a delta whose twin is not whole.

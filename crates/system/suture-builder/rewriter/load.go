@@ -149,13 +149,15 @@ func (p *program) unit(path string) *unit {
 	}
 	u := &unit{listed: p.packages[path], program: p}
 	known[path] = u
-	if isTouched {
+	// The check of surfaces reads only the changed packages.
+	hasBodies := isTouched && (p.Cache == "" || p.isChanged(u.listed))
+	if hasBodies {
 		u.Info = &types.Info{
 			Types: map[ast.Expr]types.TypeAndValue{}, Instances: map[*ast.Ident]types.Instance{},
 			Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
 		}
 	}
-	checker := types.Config{Importer: u, IgnoreFuncBodies: !isTouched, FakeImportC: true, Error: func(error) {}}
+	checker := types.Config{Importer: u, IgnoreFuncBodies: !hasBodies, FakeImportC: true, Error: func(error) {}}
 	u.types, u.fault = checker.Check(path, positions, u.parse(), u.Info)
 	return u
 }

@@ -28,6 +28,8 @@ type request struct {
 	Shadow map[string]string
 	// Cache is a directory for the compiler's verdicts. With one, the surfaces of Packages are checked, and nothing is rewritten.
 	Cache string
+	// Main is the program's main package, if it is known. A module may have other commands too.
+	Main string
 	// Flags are more flags for `go list`.
 	Flags []string
 }

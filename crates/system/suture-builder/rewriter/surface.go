@@ -273,13 +273,17 @@ func (s *side) isRequired(name string) bool {
 func spelling(kind types.Type) string {
 	signature, ok := kind.(*types.Signature)
 	if !ok {
-		return types.TypeString(kind, nil)
+		return typeText(kind)
 	}
 	words := []string{fmt.Sprint(signature.Variadic(), signature.Params().Len())}
 	for _, variable := range variables(signature) {
-		words = append(words, types.TypeString(variable.Type(), nil))
+		words = append(words, typeText(variable.Type()))
 	}
 	return strings.Join(words, ";")
+}
+
+func typeText(kind types.Type) string {
+	return strings.ReplaceAll(types.TypeString(kind, nil), "interface{}", "any")
 }
 
 func variables(signature *types.Signature) (all []*types.Var) {
@@ -334,6 +338,9 @@ func exportedMethods(kind types.Type) string {
 // checkSurfaces compares each changed package, for a program of which only some packages can be rebuilt.
 func (r *rewriter) checkSurfaces() {
 	for _, fixed := range r.fixed.changed() {
+		if fixed.Name == "main" && r.Main != "" && r.Main != fixed.ImportPath {
+			continue
+		}
 		old := r.old.unit(fixed.ImportPath)
 		r.Changed = append(r.Changed, strings.TrimSuffix(fixed.symbol(""), "."))
 		if len(old.files) > 0 && fixed.Name != "main" {

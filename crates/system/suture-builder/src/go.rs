@@ -16,9 +16,13 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use object::LittleEndian;
+use object::elf::FileHeader64;
+use object::read::elf::{FileHeader as _, SectionHeader as _};
 use suture_elf::runtime::Runtime;
 use suture_elf::{Build, twin};
 use suture_go::link_map::{self, Package};
+use suture_go::shipped;
 
 use crate::sandbox::Sandbox;
 use crate::wrappers::{self, quoted};
@@ -90,7 +94,12 @@ pub(crate) fn is_go(content: &[u8]) -> bool {
 
 /// The build with the link map in the old side of a comparison, which may be the running program with its twin.
 pub(crate) fn rebuilt(old: &[u8]) -> &[u8] {
-    Build::parse(old).ok().and_then(|build| suture_go::shipped::twin_in(&build)).unwrap_or(old)
+    // This reads no symbols and relocations, of which the running program may have millions.
+    let twin = || {
+        let sections = FileHeader64::<LittleEndian>::parse(old).ok()?.sections(LittleEndian, old).ok()?;
+        sections.section_by_name(LittleEndian, shipped::SECTION.as_bytes())?.1.data(LittleEndian, old).ok()
+    };
+    twin().unwrap_or(old)
 }
 
 impl Links {

@@ -60,7 +60,7 @@ impl Order<'_> {
     }
 
     pub(crate) fn recipe(&self) -> Option<Recipe<'_>> {
-        Some(Recipe::of(self.running?).ok()?.as_in(self.run))
+        Some(self.recorded?.as_in(self.run))
     }
 
     pub(crate) fn has_derived_command(&self) -> bool {

@@ -108,6 +108,8 @@ pub struct Order<'a> {
     pub flags: Option<&'a [String]>,
     /// The content of the running build. The build without the fix must match it.
     pub running: Option<&'a [u8]>,
+    /// Its record, if it is a Go program. Reading that of a large one takes seconds.
+    pub recorded: Option<Recipe<'a>>,
 }
 
 /// Two builds of one program.

@@ -30,6 +30,8 @@ const LIST: &str = "packages";
 /// The generated main package.
 #[derive(Debug)]
 pub(crate) struct Parts {
+    /// The program's own main package, if it has a name.
+    main: Option<String>,
     imports: BTreeSet<String>,
     /// The functions to keep, if the imported packages have them.
     functions: BTreeSet<String>,
@@ -101,6 +103,7 @@ impl Parts {
                 && !name.contains(|letter: char| letter.is_whitespace() || "[:".contains(letter))
         };
         Ok(Some(Self {
+            main: recipe.info.package().filter(|_| !recipe.is_from_files()).map(str::to_owned),
             imports: packages,
             functions: functions.into_iter().filter(is_nameable).map(str::to_owned).collect(),
             list: recipe.go("list -e -export -deps -f '{{.ImportPath}}={{.Export}}'")?,
@@ -195,7 +198,7 @@ impl Builds {
                 format!("{} {}", self.recipe()?.go("list -export")?, Vec::from_iter(edited).join(" "));
             command::run(&self.watch, &self.scratch, &script, "with the fix")?;
         }
-        let (changed, mut obstacles) = self.ask_for_surfaces()?;
+        let (changed, mut obstacles) = self.ask_for_surfaces(parts.main.as_deref())?;
         obstacles.extend(
             changed.iter().filter_map(|package| Some((format!("{package}."), parts.obstacle(package)?))),
         );

@@ -115,7 +115,10 @@ impl Builds {
     }
 
     /// The packages that the applied fix changes, and each change that other packages may have compiled in.
-    pub(crate) fn ask_for_surfaces(&self) -> Result<(Vec<String>, BTreeMap<String, String>), BuildError> {
+    pub(crate) fn ask_for_surfaces(
+        &self,
+        main: Option<&str>,
+    ) -> Result<(Vec<String>, BTreeMap<String, String>), BuildError> {
         let (recipe, mut before) = (self.recipe()?, BTreeMap::new());
         let lines =
             self.applied.iter().flat_map(|diff| diff.split(|byte| *byte == b'\n')).flat_map(str::from_utf8);
@@ -146,6 +149,7 @@ impl Builds {
         let answer = self.run_rewriter(&serde_json::json!({
             "Packages": before.keys().filter_map(|file| file.parent()).collect::<BTreeSet<_>>(),
             "Tags": recipe.info.setting("-tags"),
+            "Main": main,
             "Flags": flags,
             "Before": before,
             "Cache": self.scratch.temporary().join("verdicts"),
@@ -165,9 +169,11 @@ impl Builds {
         // With the program's own settings, the standard library is in the cache already.
         let (variables, place) = (recipe.variables()?.join(" "), quoted(work.path()));
         let flag = if recipe.info.setting("-trimpath").is_some() { "-trimpath" } else { "" };
+        let program = quoted(&self.scratch.temporary().join("rewriter"));
         let script = format!(
-            "export {variables}\n(cd {place} && GOFLAGS=-buildvcs=false GOWORK=off go build {flag} -o rewriter *.go) &&\n\
-             {place}/rewriter {place}/request {place}/answer"
+            "export {variables}\n\
+             [ -x {program} ] || (cd {place} && GOFLAGS=-buildvcs=false GOWORK=off go build {flag} -o {program} *.go) &&\n\
+             {program} {place}/request {place}/answer"
         );
         let script = if self.isolated.is_some() { script } else { self.modules.around(&script) };
         command::run(&self.watch, &self.scratch, &script, "of the rewriter")?;

@@ -40,6 +40,7 @@ impl Tree {
             environment: Some(environment),
             flags: None,
             running: None,
+            recorded: None,
         };
         build(order, &mut |_| {})
     }

@@ -42,6 +42,7 @@ impl Project {
             environment: None,
             flags: is_recorded.then_some(&[]),
             running: None,
+            recorded: None,
         };
         build(order, &mut |_| {})
     }

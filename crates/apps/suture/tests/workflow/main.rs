@@ -68,6 +68,7 @@ scenarios! {
     team_exposure
     team_go_checkout
     team_go_consensus
+    team_go_parts
     team_jars
     team_proposal
     team_recipe

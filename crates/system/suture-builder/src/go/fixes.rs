@@ -21,10 +21,10 @@ use suture_advisory::recipe::Take;
 use suture_delta::report::Report;
 use suture_text::page::counted;
 
-use self::candidate::{Candidate, Method, Span};
+use self::candidate::{Candidate, Method};
 use self::merge::Merger;
 use self::trees::Trees;
-use super::modules::STANDARD;
+use super::modules::{STANDARD, named_in};
 use super::recipe::Recipe;
 use crate::error::BuildError;
 use crate::module_fix::ModuleFix;
@@ -49,6 +49,20 @@ pub struct GoFixes<'a> {
     order: Order<'a>,
     /// The build without a fix is made for the first trial.
     builds: Option<Builds>,
+    /// The modules that it has if it is a partial twin.
+    parts: BTreeSet<String>,
+    stage: Stage,
+}
+
+/// Each change of the standard library recompiles all packages. A partial twin avoids that for most trials.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// The fixes of modules, on the unchanged standard library.
+    Modules,
+    /// The fixes of the standard library, in a twin without modules.
+    Standard,
+    /// All remaining fixes.
+    Last,
 }
 
 impl<'a> GoFixes<'a> {
@@ -70,16 +84,8 @@ impl<'a> GoFixes<'a> {
             let found = if fix.is_folded && trees.never_uses(&fix.functions) {
                 Err(FixState::Unused)
             } else {
-                Candidate::all(
-                    &mut trees,
-                    &mut compared,
-                    module,
-                    fix,
-                    Span::of(fix, fixes).filter(|_| module == "stdlib").as_ref(),
-                    &mut git,
-                    lacks_source,
-                )
-                .map_err(FixState::Refused)
+                Candidate::all(&mut trees, &mut compared, module, fix, fixes, &mut git, lacks_source)
+                    .map_err(FixState::Refused)
             };
             settled.push(found.as_ref().err().cloned());
             options.push(found.unwrap_or_default());
@@ -90,14 +96,15 @@ impl<'a> GoFixes<'a> {
         };
         let (drafts, (mut search, candidates)) =
             (options.iter().map(draft).collect(), Search::among(&options));
-        // Each change of the standard library recompiles all packages of a twin, so its fixes get a small one first.
-        let is_staged = order.needs_parts() && candidates.iter().any(|one| one.module == STANDARD);
+        let [standard, modules] = by_origin(&candidates);
+        let is_staged = order.needs_parts() && !standard.is_empty() && !modules.is_empty();
+        search.restart(if is_staged { standard } else { BTreeSet::new() });
         for (number, candidate) in candidates.iter().enumerate() {
-            search.late.extend((is_staged && candidate.module != STANDARD).then_some(number));
             tracing::debug!(number, %candidate);
             // Another candidate may contain upstream's version of the fix that a recipe replaces.
             search.preferred.extend((candidate.method == Method::Recipe).then_some(number));
             if let Some(why) = layout::obstacle(candidate, &mut trees, order.running.unwrap_or_default()) {
+                tracing::debug!(number, why);
                 search.reject(number, why);
             }
         }
@@ -112,19 +119,32 @@ impl<'a> GoFixes<'a> {
             search,
             order,
             builds: None,
+            parts: BTreeSet::new(),
+            stage: if is_staged { Stage::Modules } else { Stage::Last },
         }
     }
 }
 
 impl Ports for GoFixes<'_> {
     fn next_trial(&mut self) -> Option<BTreeSet<usize>> {
-        let Self { search, merger, candidates, builds, .. } = self;
-        let merges =
-            &mut |trial: &_| merger.check(&chosen(candidates, trial)).map_err(|error| error.to_string());
-        search.next(merges).or_else(|| {
-            search.admit_late().then(|| *builds = None)?;
-            search.next(merges)
-        })
+        let Self { search, merger, candidates, builds, parts, stage, .. } = self;
+        loop {
+            let trial = search.next(&mut |trial| {
+                merger.check(&chosen(candidates, trial)).map_err(|error| error.to_string())
+            });
+            if trial.is_some() || *stage == Stage::Last {
+                return trial;
+            }
+            let has_accepted = !search.restart(BTreeSet::new()).is_empty();
+            *stage = if *stage == Stage::Modules && has_accepted {
+                let [_, modules] = by_origin(candidates);
+                search.restart(modules);
+                Stage::Standard
+            } else {
+                Stage::Last
+            };
+            (*builds, *parts) = Default::default();
+        }
     }
 
     fn build(
@@ -136,15 +156,24 @@ impl Ports for GoFixes<'_> {
         if fix.diff.is_empty() {
             return Ok(Trial::Unchanged);
         }
+        let known = self.parts.len();
+        self.parts.extend(named_in(&fix.diff).into_iter().map(|(module, _)| module));
+        self.parts.extend(trial.iter().map(|number| self.candidates[*number].module.clone()));
+        self.parts.insert(STANDARD.to_owned());
+        self.builds.take_if(|builds| builds.why_partial.is_some() && self.parts.len() > known);
         let builds = match &mut self.builds {
             Some(builds) => builds,
             none => {
-                let open =
-                    self.candidates.iter().enumerate().filter(|(number, _)| self.search.is_open(*number));
-                let modules = open.map(|(_, candidate)| candidate.module.clone()).collect();
-                let builds = Builds::start_with_parts(self.order, &fix.diff, modules, &mut |stage| {
-                    on_step(&stage.to_string());
-                })?;
+                let on_stage = &mut |stage: crate::Stage| on_step(&stage.to_string());
+                let builds =
+                    match Builds::start_with_parts(self.order, &fix.diff, self.parts.clone(), on_stage) {
+                        // A module that doesn't build must not hold back the others.
+                        Err(error @ BuildError::CommandFailed { .. }) if self.stage == Stage::Modules => {
+                            self.parts.clear();
+                            return Complaint::of_error(error).map(Trial::Failed);
+                        }
+                        builds => builds?,
+                    };
                 if let Some(why) = &builds.why_partial {
                     on_step(&format!("only the packages that the fixes need are rebuilt, because {why}"));
                 }
@@ -256,6 +285,11 @@ impl Ports for GoFixes<'_> {
             .map(|(fix, state)| state.clone().unwrap_or_else(|| searched(fix)))
             .collect()
     }
+}
+
+/// The numbers of the candidates for the standard library, and of the others.
+fn by_origin(candidates: &[Candidate]) -> [BTreeSet<usize>; 2] {
+    (0..candidates.len()).partition(|number| candidates[*number].module == STANDARD).into()
 }
 
 fn chosen<'c>(candidates: &'c [Candidate], trial: &BTreeSet<usize>) -> Vec<&'c Candidate> {

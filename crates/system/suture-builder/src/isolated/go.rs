@@ -28,6 +28,8 @@ const SETTINGS: &str = "CC CXX CGO_CFLAGS CGO_CPPFLAGS CGO_CXXFLAGS CGO_ENABLED 
     GOEXPERIMENT GOFIPS140 GOFLAGS GOOS GOWORK";
 /// Those that say what a build may use.
 const LIMITS: [&str; 3] = ["GOGC", "GOMAXPROCS", "GOMEMLIMIT"];
+/// Their defaults. With Go's own, the tools spend much of their time on collecting garbage.
+const COLLECTOR: [(&str, &str); 2] = [("GOGC", "400"), ("GOMEMLIMIT", "2GiB")];
 /// Go trims its own cache after the same time.
 const UNUSED_MAX: Duration = Duration::from_hours(5 * 24);
 
@@ -144,6 +146,9 @@ impl Toolchain {
         let is_setting = |name: &str| {
             LIMITS.contains(&name) || !self.is_derived && SETTINGS.split(' ').any(|allowed| allowed == name)
         };
+        for (name, value) in COLLECTOR {
+            sandbox.set(name, value);
+        }
         let saved = fs::read_to_string(goenv).unwrap_or_default();
         for (name, value) in
             saved.lines().filter_map(|line| line.split_once('=')).filter(|(name, _)| is_setting(name))

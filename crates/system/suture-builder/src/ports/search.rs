@@ -19,8 +19,8 @@ pub(crate) struct Search {
     options: Vec<Vec<usize>>,
     /// They enter a trial first, so a conflict refuses the other side.
     pub(crate) preferred: Set,
-    /// They make each build slower, so their fixes wait until [`Self::admit_late`].
-    pub(crate) late: Set,
+    /// They stay out of the trials until the next [`Self::restart`].
+    held: Set,
     accepted: Set,
     refused: BTreeMap<usize, String>,
     /// The refused candidates whose only obstacle is a conflict.
@@ -92,17 +92,15 @@ impl Search {
         self.accepted.clear();
     }
 
-    /// Lets the late candidates into the trials, and returns whether there are any. The accepted ones are then tried again.
-    pub(crate) fn admit_late(&mut self) -> bool {
-        let late = std::mem::take(&mut self.late);
-        let has_any = late.iter().any(|candidate| self.is_open(*candidate));
-        self.accepted.retain(|_| !has_any);
-        has_any
+    /// Starts again without the `held` candidates, and returns the accepted ones. The refusals stay.
+    pub(crate) fn restart(&mut self, held: Set) -> Set {
+        self.held = held;
+        std::mem::take(&mut self.accepted)
     }
 
     /// Whether a trial may have this candidate now.
-    pub(crate) fn is_open(&self, candidate: usize) -> bool {
-        !self.refused.contains_key(&candidate) && !self.late.contains(&candidate)
+    fn is_open(&self, candidate: usize) -> bool {
+        !self.refused.contains_key(&candidate) && !self.held.contains(&candidate)
     }
 
     /// Forgets the refusals for these reasons, and the conflicts that those candidates may resolve.
@@ -218,10 +216,10 @@ mod tests {
     }
 
     #[test]
-    fn late_candidates_meet_only_the_survivors_of_the_others() {
-        let mut search = Search { late: [2].into(), ..Search::new(vec![vec![0, 1], vec![2]]) };
+    fn held_candidates_meet_only_the_survivors_of_the_others() {
+        let mut search = Search { held: [2].into(), ..Search::new(vec![vec![0, 1], vec![2]]) };
         assert_eq!(run(&mut search, &[0].into(), |_, cause| [cause].into()), 2);
-        assert!(search.admit_late() && !search.admit_late());
+        assert_eq!(search.restart(Set::new()), [1].into());
         assert_eq!(search.next(&mut |_| Ok(())), Some([1, 2].into()));
     }
 

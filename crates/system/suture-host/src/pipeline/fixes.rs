@@ -63,10 +63,14 @@ impl Trials<'_> {
                         continue;
                     }
                 };
+                tracing::debug!(?changes, "accepted");
                 self.fixes.report(&changes, &[]);
                 accepted = changes;
             }
-            if best.is_none() {
+            // The last twin may have refused all that an earlier one accepted.
+            if best.is_none()
+                || !self.fixes.states().iter().any(|state| matches!(state, FixState::Accepted(_)))
+            {
                 break (None, accepted, BTreeMap::new());
             }
             let checked = tester.check(self.fixes, &accepted, &mut |what| self.observer.step(what));

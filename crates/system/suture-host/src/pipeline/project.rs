@@ -22,10 +22,12 @@ pub(super) fn run(
     let Project { source: own_tree, run, artifact, running: runs, versions, fix } = project;
     let failed = |error| failure(&error);
     let running = runs.as_deref().map(|named| running(named, artifact.as_deref())).transpose()?;
-    let recorded = || Recipe::of(running.as_deref().unwrap_or_default());
+    let recorded = Recipe::of(running.as_deref().unwrap_or_default()).ok();
     let findings =
-        recorded().ok().filter(|_| run.is_none()).map(|recipe| recipe.find(versions, own_tree.as_deref()));
-    let recipe = || recorded().map(|recipe| recipe.with(findings.as_deref().unwrap_or_default()));
+        recorded.filter(|_| run.is_none()).map(|recipe| recipe.find(versions, own_tree.as_deref()));
+    let recipe = || {
+        Ok::<_, BuildError>(recorded.ok_or(GoError::NoRecord)?.with(findings.as_deref().unwrap_or_default()))
+    };
     let run = run.clone().map_or_else(|| recipe()?.command(own_tree.is_some()), Ok).map_err(failed)?;
     let tree = Tree::of(own_tree.as_deref(), running.as_deref(), &run)?;
     let source = tree.path();
@@ -40,6 +42,7 @@ pub(super) fn run(
         environment: None,
         flags: None,
         running: running.as_deref(),
+        recorded,
     };
     let settings = &with_project_marks(&request.comparison, source);
     let artifact = &place_of_build(runs.as_deref(), artifact);

@@ -27,7 +27,7 @@ pub(super) fn compare(
     settings: &Settings,
     observer: &mut dyn Observer,
 ) -> Result<(Compared, Pair), Failure> {
-    let Some(builds) = builds.filter(|_| Recipe::of(&pair.old).is_ok()) else {
+    let Some(builds) = builds.filter(|_| Recipe::of(&pair.new).is_ok()) else {
         return Ok((super::compare(path, &pair, settings, observer)?, pair));
     };
     let mut plain = settings.clone();

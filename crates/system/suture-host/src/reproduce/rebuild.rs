@@ -128,6 +128,7 @@ fn build(
         environment: Some(&origin.environment),
         flags: Some(&origin.flags),
         running: running.as_deref(),
+        recorded: running.as_deref().and_then(|running| suture_builder::Recipe::of(running).ok()),
     };
     let (mut both, pair) = Builds::both(order, on_stage).map_err(|error| builds::failure(&error))?;
     let choices = Choices::read(&origin.choices).ok().filter(|choices| choices.rewrite.is_some());

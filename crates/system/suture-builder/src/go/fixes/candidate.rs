@@ -1,6 +1,7 @@
 //! The source changes that each contain the whole fix of a vulnerability.
 
 mod narrowing;
+mod sharing;
 mod standard;
 mod toolchain;
 
@@ -14,7 +15,7 @@ use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, Take};
 use suture_text::page::listed;
 
-pub(super) use self::standard::Span;
+use self::standard::Span;
 use super::trees::{Module, ModulePath, Trees, Versions};
 use super::{merge, source, testing};
 use crate::error::BuildError;
@@ -84,13 +85,13 @@ pub(super) type Compared = BTreeMap<(ModulePath, Option<String>, String), Vec<Fi
 
 impl Candidate {
     /// The candidates for a fix, the best first, or why there is none. Sets `lacks_source` if a later attempt may find more.
-    /// A fix of the standard library has a `span`.
+    /// `fixes` are all those of the program.
     pub(super) fn all(
         trees: &mut Trees<'_>,
         compared: &mut Compared,
         module: &str,
         fix: &FixLocation,
-        span: Option<&Span>,
+        fixes: &[(String, FixLocation)],
         git: &mut Repositories,
         lacks_source: &mut bool,
     ) -> Result<Vec<Self>, String> {
@@ -98,6 +99,10 @@ impl Candidate {
             "{module} {} changes no code that its advisory names, so a patch can't contain the fix; see the advisory",
             fix.version
         );
+        let shares_release = |(name, other): &&(String, FixLocation)| {
+            name == module && other.release.is_some() && other.release == fix.release
+        };
+        let others: Vec<_> = fixes.iter().filter(shares_release).map(|(_, other)| other).collect();
         let module = if module == "stdlib" { STANDARD } else { module };
         let picked = Self::pick(trees, module, fix, git);
         let is_missing =
@@ -117,7 +122,7 @@ impl Candidate {
         }
         *lacks_source = is_missing(&picked);
         let (picked, mut all) = (picked.unwrap_or_default(), Vec::new());
-        if let Some(span) = span {
+        if let Some(span) = &Span::of(fix, fixes).filter(|_| module == STANDARD) {
             let newest = Self::upgrade(trees, compared, module, &span.to.to_string(), &fix.packages);
             all.extend([Ok(picked), newest]);
             match standard::ports(trees, compared, fix, span) {
@@ -136,7 +141,9 @@ impl Candidate {
             let smallest = ports.iter().flatten().flatten().next();
             all.push(Ok(picked.or_else(|| smallest?.announced(trees, fix, git))));
             let reached = smallest.map_or(Ok(None), |port| port.reached(trees, fix));
-            all.extend(ports.into_iter().chain([reached]));
+            let own =
+                reached.iter().flatten().next().or(smallest).and_then(|port| port.without(&others, fix));
+            all.extend(ports.into_iter().chain([reached, Ok(own)]));
             if !fix.packages.is_empty() {
                 all.push(Self::upgrade(trees, compared, module, &fix.version, &BTreeSet::new()));
             }
@@ -171,7 +178,7 @@ impl Candidate {
                 let releases = recipe.takes.iter().flat_map(|take| &take.releases);
                 let newest = releases.flat_map(|releases| number(module, &releases.to)).max();
                 let port = match module {
-                    STANDARD => Port::merging(upstream, merge::standard::merge),
+                    STANDARD => Port::merging(upstream, merge::declarations::merge),
                     _ => Port::new(upstream),
                 };
                 (port?.of_recipe(recipe, git)?, newest)

@@ -31,12 +31,12 @@ fn in_file(file: &FileChange, trees: &mut Trees<'_>, program: &[u8]) -> Option<S
         let added: Vec<_> = (&(fields - before) - live).iter().map(|field| format!("`{field}`")).collect();
         // The runtime has the name of each type that is allocated, after its length.
         let descriptor = format!("*{package}.{name}");
-        let is_linked = has(&[&[u8::try_from(descriptor.len()).ok()?], descriptor.as_bytes()].concat())
-            && has(format!("\0{}.", file.package).as_bytes());
+        let descriptor = [&[u8::try_from(descriptor.len()).ok()?], descriptor.as_bytes()].concat();
+        let is_linked = || has(&descriptor) && has(format!("\0{}.", file.package).as_bytes());
         let directory = trees.tree(&file.owner.0, &Versions::new()).ok()?.join(&file.owner.1);
         let mut texts = go_files(&directory).flat_map(fs::read_to_string);
         let is_kept = name.starts_with(char::is_uppercase) || texts.any(|text| stores(&text, name));
-        (is_linked && is_kept && !added.is_empty()).then(|| {
+        (is_kept && !added.is_empty() && is_linked()).then(|| {
             format!(
                 "`{}.{name}`: the fix adds {}, which existing objects lack",
                 file.package,

@@ -1,6 +1,6 @@
 //! Combines candidates into one diff against the running version.
 
-pub(super) mod standard;
+pub(super) mod declarations;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,16 +15,15 @@ use crate::go::modules::{STANDARD, spelt};
 use crate::go::requirements::{component, raise};
 use crate::go::versions::Target;
 use crate::module_fix::ModuleFix;
-use crate::ports::text::{Content, Merges};
+use crate::ports::text::Content;
 
 /// The new content of each file, with the last change that went into it.
 type Files<'c> = BTreeMap<ModulePath, (Content, &'c FileChange)>;
 
 #[derive(Default)]
 pub(super) struct Merger {
-    plain: Merges,
-    /// The results for the standard library. A conflict has none.
-    standard: BTreeMap<[Content; 3], Option<Content>>,
+    /// The result of each merge. A conflict has none.
+    known: BTreeMap<[Content; 3], Option<Content>>,
 }
 
 /// The version to which each package is upgraded.
@@ -90,12 +89,9 @@ impl Merger {
 
     fn merge(&mut self, ours: &Content, file: &FileChange) -> Result<Option<Content>, BuildError> {
         let sides = [ours, &file.old, &file.new];
-        if file.owner.0 != STANDARD {
-            return self.plain.merge(sides);
-        }
-        Ok(match self.standard.entry(sides.map(Clone::clone)) {
+        Ok(match self.known.entry(sides.map(Clone::clone)) {
             Entry::Occupied(known) => known.get().clone(),
-            Entry::Vacant(place) => place.insert(standard::merge(&file.path, sides)?).clone(),
+            Entry::Vacant(place) => place.insert(declarations::merge(&file.path, sides)?).clone(),
         })
     }
 

@@ -70,6 +70,11 @@ impl Declaration<'_> {
         self.head.starts_with("func ")
     }
 
+    /// The type of a method, or nothing.
+    pub(super) fn receiver(&self) -> &str {
+        self.key.0.split('.').next().unwrap_or_default()
+    }
+
     pub(super) fn is_among(&self, names: &BTreeSet<String>) -> bool {
         self.names.iter().any(|name| names.contains(*name))
     }

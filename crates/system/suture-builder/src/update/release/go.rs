@@ -109,6 +109,7 @@ fn order<'a>(source: &'a Path, run: &'a str, artifact: &'a Path, running: &'a [u
         environment: None,
         flags: None,
         running: Some(running),
+        recorded: Recipe::of(running).ok(),
     }
 }
 

@@ -9,6 +9,7 @@ use std::fs;
 use semver::Version;
 use suture_advisory::incoming::FixLocation;
 
+use super::super::merge::declarations::with_imports;
 use super::super::outline::{Declaration, Outline, connected, is_exported, reached, select};
 use super::super::trees::{ModulePath, Trees, Versions};
 use super::{Candidate, Compared, FileChange, Method};
@@ -18,7 +19,7 @@ use crate::go::modules::{STANDARD, number};
 
 /// The point releases of one line of Go that have the fixes of a program.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in super::super) struct Span {
+pub(super) struct Span {
     /// The release before the first of them.
     from: Version,
     pub(super) to: Version,
@@ -26,7 +27,7 @@ pub(in super::super) struct Span {
 
 impl Span {
     /// The span in the line of a fix. It ends before a release whose change of the same package a recipe has rewritten.
-    pub(in super::super) fn of(fix: &FixLocation, all: &[(String, FixLocation)]) -> Option<Self> {
+    pub(super) fn of(fix: &FixLocation, all: &[(String, FixLocation)]) -> Option<Self> {
         let own = number(STANDARD, &fix.version).ok()?;
         let before =
             |version: &Version| Version::new(version.major, version.minor, version.patch.saturating_sub(1));
@@ -93,7 +94,7 @@ fn texts(port: &Candidate, owner: &ModulePath) -> Vec<[String; 2]> {
         .collect()
 }
 
-fn outlines(texts: &[[String; 2]]) -> Vec<[Outline<'_>; 2]> {
+pub(super) fn outlines(texts: &[[String; 2]]) -> Vec<[Outline<'_>; 2]> {
     texts.iter().map(|sides| sides.each_ref().map(|text| Outline::of(text))).collect()
 }
 
@@ -107,7 +108,7 @@ fn names(declarations: &[&Declaration<'_>]) -> BTreeSet<String> {
 }
 
 /// The sources of a package in the release that a file is from.
-fn package(file: &FileChange) -> Vec<String> {
+pub(super) fn package(file: &FileChange) -> Vec<String> {
     go_files(&file.tree.join(&file.owner.1)).flat_map(fs::read_to_string).collect()
 }
 
@@ -199,10 +200,11 @@ impl FileChange {
     }
 
     /// A file that is added or removed stays whole.
-    fn select(&mut self, is_taken: &dyn Fn(&Declaration<'_>) -> bool) {
+    pub(super) fn select(&mut self, is_taken: &dyn Fn(&Declaration<'_>) -> bool) {
         if self.old.is_some() && self.new.is_some() && is_go(&self.path) {
             let [old, new] = self.texts();
             let text = select(&Outline::of(&old), &Outline::of(&new), is_taken);
+            let text = with_imports(&text, [&old, &old, &new]);
             self.declarations = super::source::changed_declarations(&old, &text);
             self.new = Some(text.into_bytes().into());
         }

@@ -1,4 +1,4 @@
-//! Merges a change of the standard library into another line of Go, whose imports and neighbouring lines differ.
+//! Merges a change of a Go file into another version, whose imports and neighbouring lines differ.
 //!
 //! Each changed declaration is merged by itself. A line that both sides have edited remains a conflict.
 
@@ -15,13 +15,26 @@ use crate::ports::text::{Content, Merges};
 /// Merges the change from the second file to the third into the first. `None` if they conflict.
 pub(in super::super) fn merge(file: &Path, sides: [&Content; 3]) -> Result<Option<Content>, BuildError> {
     let plain = Merges::default().merge(sides)?;
-    let texts = sides.map(|side| str::from_utf8(side.as_ref()?).ok().filter(|_| is_go(file)));
+    let texts =
+        sides.map(|side| str::from_utf8(side.as_ref()?).ok().filter(|_| is_go(file) && sides[0] != sides[1]));
     let [Some(ours), Some(old), Some(new)] = texts else { return Ok(plain) };
-    let merged = match plain.flatten() {
-        Some(merged) => Some(String::from_utf8_lossy(&merged).into_owned()),
+    let plain = plain.flatten().map(|merged| String::from_utf8_lossy(&merged).into_owned());
+    // The lines of a change may also fit into a similar function.
+    let merged = match plain.filter(|merged| edited(ours, merged).is_subset(&edited(old, new))) {
         None => by_declarations([ours, old, new].map(Outline::of))?,
+        merged => merged,
     };
     Ok(merged.map(|merged| Some(with_imports(&merged, [ours, old, new]).into_bytes().into())))
+}
+
+/// The functions that a change adds, edits or removes.
+fn edited(before: &str, after: &str) -> BTreeSet<String> {
+    let [old, new] = [before, after].map(Outline::of);
+    old.unlike(&new)
+        .chain(new.unlike(&old))
+        .filter(|one| one.is_function())
+        .map(|one| one.key.0.clone())
+        .collect()
 }
 
 fn by_declarations([ours, old, new]: [Outline<'_>; 3]) -> Result<Option<String>, BuildError> {
@@ -113,20 +126,25 @@ impl<'a> Imports<'a> {
 }
 
 /// The merged text with the imports that the change needs, and without those that it leaves unused.
-fn with_imports(merged: &str, sides: [&str; 3]) -> String {
+pub(in super::super) fn with_imports(merged: &str, sides: [&str; 3]) -> String {
     let (preamble, now) = (Outline::of(merged).preamble, Imports::of(merged));
     let [ours, old, new] = sides.map(Imports::of);
     let has_no_name = |own: &str| own.starts_with(['_', '.']) || own == "\"C\"";
     let mut seen = BTreeSet::new();
     let is_kept = |line: &&str| {
         import(line).is_none_or(|own| {
-            let is_unused = now.uses(own) == 0 && (ours.uses(own) > 0 || !ours.0.contains(own));
+            // A package that no side seems to use has another name than its path suggests.
+            let is_unused = now.uses(own) == 0 && ours.uses(own) + new.uses(own) > 0;
             seen.insert(own.to_owned()) && (has_no_name(own) || !is_unused)
         })
     };
     let mut text: String = preamble.split_inclusive('\n').filter(is_kept).collect();
     for own in new.0.difference(&now.0) {
-        if if has_no_name(own) { !old.0.contains(own) } else { now.uses(own) > ours.uses(own) } {
+        if if has_no_name(own) || new.uses(own) == 0 {
+            !old.0.contains(own)
+        } else {
+            now.uses(own) > ours.uses(own)
+        } {
             text.extend(["import ", own, "\n\n"]);
         }
     }
@@ -169,6 +187,21 @@ mod tests {
         let with = |new| merged([("", "a; b; z"), ("", "a; b; c; check; d; z"), ("", new)]);
         assert_eq!(with("check; a; b; c; d; z").unwrap(), "func f check a b z");
         assert_eq!(with("a; b; c; strict; d; z"), None);
+    }
+
+    #[test]
+    fn a_change_lands_in_the_function_of_the_same_name() {
+        let file = |functions: [(&str, &str); 2]| -> Content {
+            let texts = functions
+                .map(|(name, code)| format!("func {name}() {{\n\ta\n\tb\n\t{code}\n\tc\n\td\n}}\n\n"));
+            Some(texts.concat().as_bytes().into())
+        };
+        let sides =
+            [[("f", "x"), ("g", "x")], [("g", "x"), ("f", "x")], [("g", "x"), ("f", "fixed")]].map(file);
+        assert_eq!(
+            merge(Path::new("a.go"), sides.each_ref()).unwrap(),
+            Some(file([("f", "fixed"), ("g", "x")]))
+        );
     }
 
     #[test]
