@@ -57,8 +57,21 @@ func (s *side) code(object types.Object) string {
 	if node := s.declarations[object]; node != nil {
 		check(printer.Fprint(&text, token.NewFileSet(), node))
 	}
-	return text.String()
+	return withAny(text.String())
 }
+
+// withAny gives the empty interface one spelling.
+func withAny(code string) string {
+	return emptyInterface.ReplaceAllStringFunc(code, func(found string) string {
+		if found[0] == 'i' {
+			return "any"
+		}
+		return found
+	})
+}
+
+// emptyInterface also matches literals, so that their text is left alone.
+var emptyInterface = regexp.MustCompile("`[^`]*`|" + `"(\\.|[^"\\])*"|'(\\.|[^'\\])*'|\binterface\s*\{\s*\}`)
 
 // compareSurfaces refuses each change that a package could have compiled in without leaving a call.
 func compareSurfaces(old, fixed *side, refuse func(string, error)) {
@@ -283,7 +296,7 @@ func spelling(kind types.Type) string {
 }
 
 func typeText(kind types.Type) string {
-	return strings.ReplaceAll(types.TypeString(kind, nil), "interface{}", "any")
+	return withAny(types.TypeString(kind, nil))
 }
 
 func variables(signature *types.Signature) (all []*types.Var) {

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # The builder proposes fixes for a program with unpublished source, a reviewer reproduces them, and a second patch replaces the first.
-# One release has two fixes, of which one needs a new field.
+# One release has two fixes, of which one needs a new field. It also spells the empty interface in another way.
 . "$(dirname "$0")/../machine.sh"
 
 # Usage: release VERSION WORD FIELD MARK
 release() {
+  # The backport of the last release must leave out its number.
+  install -D -m 644 /dev/stdin "modules/example.org/answer@$1/version.go" <<< $'package answer\n'"const version = \"$1\""
   go_module example.org/answer "$1" << END
 package answer
 
@@ -12,6 +14,8 @@ type Gate struct {
 	name string
 	${3:+$3 string}
 }
+
+func (g *Gate) Value() $([ -z "$3" ] && echo 'interface{}' || echo any) { return g }
 
 var Main = &Gate{name: "gate"}
 

@@ -346,7 +346,12 @@ fn changes(
         let [old, new] = [&sides[1], &sides[2]].map(|tree| read(tree, &path));
         if old != new || target.changes_meaning(&path) {
             let running = if sides[0] == sides[1] { old.clone() } else { read(&sides[0], &path) };
-            files.push(FileChange::new(trees, owner.clone(), path, &sides[2], [running, old, new]));
+            let file = FileChange::new(trees, owner.clone(), path, &sides[2], [running, old, new]);
+            let releases = before.get(module).zip(after.get(module));
+            // That edit would conflict with the number of the running release.
+            let is_stamp = file.running != file.old
+                && releases.is_some_and(|(from, to)| file.only_renumbers([from, to]));
+            files.extend((!is_stamp).then_some(file));
         }
     }
     Ok(files)

@@ -77,6 +77,13 @@ impl Candidate {
 }
 
 impl FileChange {
+    /// Whether it only replaces a string with the number of one release by that of the next.
+    pub(super) fn only_renumbers(&self, releases: [&str; 2]) -> bool {
+        let [from, to] = releases.map(|release| format!("{}\"", release.trim_start_matches('v')));
+        let [old, new] = self.texts();
+        old != new && old.replace(&from, &to) == new
+    }
+
     /// Whether it changes only functions, and this program has none of them.
     pub(in super::super) fn changes_only_absent(&self, program: &[u8]) -> bool {
         let text = String::from_utf8_lossy(self.new.as_deref().unwrap_or_default());

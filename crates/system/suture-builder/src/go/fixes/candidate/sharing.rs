@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use suture_advisory::incoming::FixLocation;
 
-use super::super::outline::{Declaration, Outline, is_exported, reached};
+use super::super::outline::{Declaration, Outline, bare, is_exported, reached};
+use super::super::source::words;
 use super::standard::package;
 use super::{Candidate, FileChange, Method};
 use crate::go::files::is_go;
@@ -37,7 +38,7 @@ impl<'a> Edit<'a> {
                 file,
                 package,
                 declaration,
-                uses: sides.into_iter().flatten().flat_map(Declaration::uses).collect(),
+                uses: sides.into_iter().flatten().flat_map(references).collect(),
                 is_passive: fields.is_some() || sides.iter().any(Option::is_none) && !is_implicit,
                 names: fields
                     .unwrap_or_else(|| declaration.names.iter().map(|name| (*name).to_owned()).collect()),
@@ -56,6 +57,15 @@ impl<'a> Edit<'a> {
     fn is_among(&self, names: &BTreeSet<String>, package: &str) -> bool {
         self.names.intersection(names).any(|name| package == self.package || is_exported(name))
     }
+}
+
+/// The name in the head of a method doesn't refer to its namesakes.
+fn references(one: &Declaration<'_>) -> BTreeSet<String> {
+    let (code, mut all) = (bare(one.text), one.uses());
+    all.retain(|name| {
+        !one.names.contains(&name.as_str()) || words(&code).filter(|word| word == name).count() > 1
+    });
+    all
 }
 
 fn is_exported_method(one: &Declaration<'_>) -> bool {
@@ -169,6 +179,11 @@ mod tests {
     fn another_fix_leaves_with_its_helpers_and_fields() {
         let text = "type T struct {; \tn int; [\tseen bool; ]}; func a(t T) { [t.n] }; func b(t T) { [h(t)] }; [func h(t T) { t.seen }; ]";
         assert_eq!(left_out(text, ["a Open", "b Open"]), "T b h");
+    }
+
+    #[test]
+    fn a_namesake_is_not_followed() {
+        assert_eq!(left_out("func a() { [1] }; func (T) a() { b() }; func b() { [1] }", ["a", "b"]), "b");
     }
 
     #[test]
