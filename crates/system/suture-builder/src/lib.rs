@@ -109,7 +109,7 @@ pub struct Order<'a> {
     /// The content of the running build. The build without the fix must match it.
     pub running: Option<&'a [u8]>,
     /// Its record, if it is a Go program. Reading that of a large one takes seconds.
-    pub recorded: Option<Recipe<'a>>,
+    pub recorded: Option<&'a Recipe<'a>>,
 }
 
 /// Two builds of one program.

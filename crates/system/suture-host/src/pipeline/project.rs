@@ -42,7 +42,7 @@ pub(super) fn run(
         environment: None,
         flags: None,
         running: running.as_deref(),
-        recorded,
+        recorded: recorded.as_ref(),
     };
     let settings = &with_project_marks(&request.comparison, source);
     let artifact = &place_of_build(runs.as_deref(), artifact);

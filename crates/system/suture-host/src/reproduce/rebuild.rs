@@ -119,6 +119,7 @@ fn build(
     let artifact = Path::new(&origin.artifact);
     let running = request.running.map(|named| builds::running(named, Some(artifact))).transpose()?;
     let tree = Tree::of(request.source, running.as_deref(), &origin.command)?;
+    let recorded = running.as_deref().and_then(|running| suture_builder::Recipe::of(running).ok());
     let order = BuildOrder {
         source: tree.path(),
         patch: patch.path(),
@@ -128,7 +129,7 @@ fn build(
         environment: Some(&origin.environment),
         flags: Some(&origin.flags),
         running: running.as_deref(),
-        recorded: running.as_deref().and_then(|running| suture_builder::Recipe::of(running).ok()),
+        recorded: recorded.as_ref(),
     };
     let (mut both, pair) = Builds::both(order, on_stage).map_err(|error| builds::failure(&error))?;
     let choices = Choices::read(&origin.choices).ok().filter(|choices| choices.rewrite.is_some());

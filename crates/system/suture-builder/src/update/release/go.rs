@@ -58,7 +58,7 @@ pub(super) fn build(
     }
     crate::require_sandbox()?;
     let toolchain = spelt(STANDARD, &versions.toolchain);
-    let recorded = recorded_command(&recipe, &running, on_step)?;
+    let recorded = recorded_command(&recipe, on_step)?;
     let (_, rest) = recorded.split_once(' ').unwrap_or_default();
     // Without paths in the program, a reviewer gets the same file.
     let rest = rest.replacen("go build -buildvcs=true", "go build -buildvcs=false", 1).replacen(
@@ -88,7 +88,7 @@ pub(super) fn build(
             FlagMode::recorded(None),
             true,
         )?;
-        Isolated::new(watch, &scratch, &order(&source, &run, &artifact, &running))?.prepare(
+        Isolated::new(watch, &scratch, &order(&source, &run, &artifact, &recipe))?.prepare(
             watch,
             &mut scratch,
             &[],
@@ -99,7 +99,7 @@ pub(super) fn build(
     fs::write(&sides[0], &running).and_then(|()| fs::write(&sides[1], new)).map(|()| None).map_err(failed)
 }
 
-fn order<'a>(source: &'a Path, run: &'a str, artifact: &'a Path, running: &'a [u8]) -> Order<'a> {
+fn order<'a>(source: &'a Path, run: &'a str, artifact: &'a Path, recipe: &'a Recipe<'a>) -> Order<'a> {
     Order {
         source,
         patch: source,
@@ -108,17 +108,13 @@ fn order<'a>(source: &'a Path, run: &'a str, artifact: &'a Path, running: &'a [u
         directory: None,
         environment: None,
         flags: None,
-        running: Some(running),
-        recorded: Recipe::of(running).ok(),
+        running: Some(recipe.program),
+        recorded: Some(recipe),
     }
 }
 
 /// Only a twin shows the values that the linker was given with `-trimpath`, and that a checkout had nothing but the published source.
-fn recorded_command(
-    recipe: &Recipe<'_>,
-    running: &[u8],
-    on_step: &mut dyn FnMut(&str),
-) -> Result<String, BuildError> {
+fn recorded_command(recipe: &Recipe<'_>, on_step: &mut dyn FnMut(&str)) -> Result<String, BuildError> {
     let (run, tree) = (recipe.command(false)?, tempfile::tempdir().map_err(failed)?);
     if recipe.info.setting("-trimpath").is_none() && recipe.is_repeatable() {
         return Ok(run);
@@ -126,7 +122,7 @@ fn recorded_command(
     recipe.write_tree(tree.path())?;
     on_step("rebuilding the running release, to find its linker options");
     let builds =
-        Builds::start_sandboxed(order(tree.path(), &run, &recipe.artifact(), running), b"", &mut |_| ())?;
+        Builds::start_sandboxed(order(tree.path(), &run, &recipe.artifact(), recipe), b"", &mut |_| ())?;
     match builds.proof.as_ref().map(|proof| (&proof.other_data, &proof.stamps)) {
         Some((Some(name), _)) => Err(failed(format!(
             "its variable {} has data that no published release has, and a new build would lose that",
