@@ -142,7 +142,12 @@ impl Daemon {
             // If no port answers, the first one is written to the settings.
             let mut addresses = process.addresses.clone();
             addresses.sort_by_key(|address| !USUAL_PORTS.contains(&address.port()));
-            Guess::Tables(at_each(&addresses, preset, preset, (key, "")))
+            let mut tables = at_each(&addresses, preset, preset, (key, ""));
+            // etcd drops writes while it transfers the leadership. The pause of a live patch only delays them.
+            for own in tables.iter_mut().filter(|_| preset == "etcd") {
+                own.extend(table([("hand_over", "restarts")]));
+            }
+            Guess::Tables(tables)
         };
         match self.name.replace("valkey", "redis").as_str() {
             "etcd" if ["gateway", "grpc-proxy"].contains(&word(1)) => Guess::Standalone,

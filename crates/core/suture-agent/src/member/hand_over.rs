@@ -7,9 +7,20 @@ use super::messages::Task;
 use super::view::View;
 use super::{Member, warning};
 use crate::machine::Agent;
-use crate::settings::HandOver;
+use crate::settings::{GroupSettings, HandOver};
 
 impl View<'_> {
+    /// All members, because none hands over to another on the same node.
+    fn groups_for_order(self) -> Vec<GroupSettings> {
+        let mut groups = self.agent.groups().to_vec();
+        for group in &mut groups {
+            if group.hand_over == HandOver::BeforeRestarts && !self.assigned.is_update() {
+                group.hand_over = HandOver::Never;
+            }
+        }
+        groups
+    }
+
     fn needs_hand_over(self) -> bool {
         let is_reached = match self.assigned.desired {
             _ if self.assigned.is_update() => !self.will_restart(),
@@ -19,7 +30,7 @@ impl View<'_> {
             }
             _ => true,
         };
-        self.agent.groups().iter().any(|group| group.hand_over != HandOver::Never)
+        self.groups_for_order().iter().any(|group| group.hand_over != HandOver::Never)
             && (!is_reached || self.bundle().is_none() || self.processes() == 0 && !self.assigned.is_update())
     }
 
@@ -46,9 +57,9 @@ impl Member {
             if !view.needs_hand_over() {
                 (self.assignments.list[at].hand_over, self.is_dirty) = (HandOverState::Done, true);
             } else if self.handing_over.is_none() && view.is_ready_for_hand_over() {
+                tasks.push(Task::HandOver(view.groups_for_order()));
                 self.handing_over =
                     Some((view.assigned.files.bundle.clone(), view.assigned.current.generation));
-                tasks.push(Task::HandOver(agent.groups().to_vec()));
             }
         }
     }

@@ -142,15 +142,27 @@ pub enum HandOver {
     Never,
     /// In the way of its software.
     Preset,
+    /// The same, but only before a restart.
+    BeforeRestarts,
     /// This command makes it.
     Command(Vec<String>),
 }
 
 #[derive(PartialEq, Deserialize)]
-#[serde(untagged, expecting = "`hand_over` is true, false or a command such as [\"step-down\"]")]
+#[serde(
+    untagged,
+    expecting = "`hand_over` is \"restarts\", true, false or a command such as [\"step-down\"]"
+)]
 enum HandOverValue {
     Switch(bool),
+    Before(Occasion),
     Command(Vec<String>),
+}
+
+#[derive(PartialEq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Occasion {
+    Restarts,
 }
 
 #[derive(Clone, Copy, PartialEq, Deserialize)]
@@ -321,7 +333,8 @@ impl GroupTable {
         match self.hand_over.take() {
             None | Some(HandOverValue::Switch(true)) if is_built_in => Ok(HandOver::Preset),
             None | Some(HandOverValue::Switch(false)) => Ok(HandOver::Never),
-            Some(HandOverValue::Switch(true)) => {
+            Some(HandOverValue::Before(Occasion::Restarts)) if is_built_in => Ok(HandOver::BeforeRestarts),
+            Some(HandOverValue::Switch(true) | HandOverValue::Before(_)) => {
                 Err("this member has no hand-over of its own; give a command")
             }
             Some(HandOverValue::Command(words)) if words.is_empty() => Err("the command is empty"),

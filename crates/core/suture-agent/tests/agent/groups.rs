@@ -71,6 +71,13 @@ fn each_order_that_applies_begins_with_a_hand_over_and_a_restart_does_not() {
 }
 
 #[test]
+fn a_leader_that_hands_over_only_for_restarts_is_patched_in_place() {
+    let mut node = Node::new(&format!("{ETCD}hand_over = 'restarts'"));
+    node.order(&[("a", 1, On)]);
+    assert_eq!(node.done, ["apply a"]);
+}
+
+#[test]
 fn a_failed_hand_over_fails_the_attempt_for_good() {
     for desired in [Dark, On] {
         let mut node = Node::new(ETCD);

@@ -25,6 +25,7 @@ fn the_agent_reads_the_guess_for_each_usual_start() {
     let addresses = ["127.0.0.1:1", "[::1]:26657"].map(|address| address.parse().unwrap()).to_vec();
     for (name, line, expected) in [
         ("etcd", "etcd", "Etcd"),
+        ("etcd", "etcd", "hand_over: BeforeRestarts"),
         ("etcd", "etcd|grpc-proxy|start", "Standalone"),
         ("tendermint", "", "CometBft"),
         ("app", "", "CometBft(Website { url: \"http://[::1]:26657\""),
@@ -45,7 +46,7 @@ fn the_agent_reads_the_guess_for_each_usual_start() {
         let daemon = Daemon { name: name.into(), addresses: addresses.clone(), ..Daemon::default() }
             .linking([&app(Go, "github.com/cometbft/cometbft")]);
         let guess = match daemon.group(&process) {
-            Guess::Tables(tables) => format!("{:?}", settings(&written("group", &tables)).groups[0].preset),
+            Guess::Tables(tables) => format!("{:?}", settings(&written("group", &tables)).groups[0]),
             other => format!("{other:?}"),
         };
         assert!(guess.contains(expected), "{name} {line}: {guess}");

@@ -124,7 +124,7 @@ fn etcd_goes_to_another_version_and_back_with_one_change_of_leader_each_way() {
             cluster.join(",")
         );
         let update = format!(
-            "{FILE}\n[[group]]\nname = 'store'\npreset = 'etcd'\nurl = 'http://{client}'\ntimeout = '5s'"
+            "{FILE}\n[[group]]\nname = 'store'\npreset = 'etcd'\nhand_over = 'restarts'\nurl = 'http://{client}'\ntimeout = '5s'"
         );
         Service::start(&fleet, name, "etcd", &arguments, client, &update)
     };
