@@ -129,22 +129,22 @@ impl<'a> Imports<'a> {
 pub(in super::super) fn with_imports(merged: &str, sides: [&str; 3]) -> String {
     let (preamble, now) = (Outline::of(merged).preamble, Imports::of(merged));
     let [ours, old, new] = sides.map(Imports::of);
-    let has_no_name = |own: &str| own.starts_with(['_', '.']) || own == "\"C\"";
+    // A module's package that no side seems to use has another name than its path suggests.
+    let has_no_name = |own: &str| {
+        own.starts_with(['_', '.'])
+            || own == "\"C\""
+            || own.contains('.') && ours.uses(own) + new.uses(own) == 0
+    };
     let mut seen = BTreeSet::new();
     let is_kept = |line: &&str| {
         import(line).is_none_or(|own| {
-            // A package that no side seems to use has another name than its path suggests.
-            let is_unused = now.uses(own) == 0 && ours.uses(own) + new.uses(own) > 0;
+            let is_unused = now.uses(own) == 0 && (ours.uses(own) > 0 || !ours.0.contains(own));
             seen.insert(own.to_owned()) && (has_no_name(own) || !is_unused)
         })
     };
     let mut text: String = preamble.split_inclusive('\n').filter(is_kept).collect();
     for own in new.0.difference(&now.0) {
-        if if has_no_name(own) || new.uses(own) == 0 {
-            !old.0.contains(own)
-        } else {
-            now.uses(own) > ours.uses(own)
-        } {
+        if if has_no_name(own) { !old.0.contains(own) } else { now.uses(own) > ours.uses(own) } {
             text.extend(["import ", own, "\n\n"]);
         }
     }
