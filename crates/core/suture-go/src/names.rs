@@ -168,7 +168,9 @@ pub(crate) fn package(name: &str) -> &str {
 /// Whether one fix may change both functions: they are in one package, or in modules of one owner or of the program.
 pub(crate) fn have_same_authors(one: &str, other: &str) -> bool {
     let [first, second] = [one, other].map(package);
-    let owners_are_equal = first.split('/').take(2).eq(second.split('/').take(2));
+    // The modules of Go's team are separate projects.
+    let len = if first.starts_with("golang.org/x/") { 3 } else { 2 };
+    let owners_are_equal = first.split('/').take(len).eq(second.split('/').take(len));
     first == second
         || !is_standard(one) && !is_standard(other) && (owners_are_equal || [first, second].contains(&"main"))
 }
@@ -223,9 +225,11 @@ mod tests {
     fn modules_of_different_owners_share_no_fix() {
         let with = |other| have_same_authors("golang.org/x/net/http2.serve", other);
         assert_eq!(
-            ["golang.org/x/text.f", "main.f", "example.org/x.f", "net/http.f"].map(with),
-            [true, true, false, false]
+            ["golang.org/x/net/idna.f", "main.f", "golang.org/x/text.f", "example.org/x.f", "net/http.f"]
+                .map(with),
+            [true, true, false, false, false]
         );
+        assert!(have_same_authors("go.etcd.io/etcd/api/v3.f", "go.etcd.io/etcd/server/v3.g"));
         assert_eq!(
             ["net/url.g", "net/http.g", "main.g"].map(|other| have_same_authors("net/url.f", other)),
             [true, false, false]

@@ -131,8 +131,9 @@ impl Trials<'_> {
         self.waits.found.extend(lasting().cloned());
         let complaint = |wait: &LastingWait| {
             let is_changed = report.changed.iter().any(|changed| changed.name == wait.function);
-            let cause =
-                wait.partners.iter().find(|name| !is_changed && !name.is_empty()).unwrap_or(&wait.function);
+            let partners = wait.partners.iter().filter(|name| !is_changed && !name.is_empty());
+            // The reason names only one of them.
+            let cause = partners.min_by_key(|name| !wait.why.contains(*name)).unwrap_or(&wait.function);
             Complaint::about(cause, reason(wait))
         };
         lasting().map(complaint).collect()
