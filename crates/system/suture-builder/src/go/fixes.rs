@@ -5,6 +5,7 @@ mod candidate;
 mod frames;
 mod hooks;
 mod layout;
+mod local_maps;
 mod merge;
 mod outline;
 mod reach;

@@ -93,6 +93,31 @@ func check(n, limit int) bool { return n < limit }
 func Check(n int) bool { return check(n, 1000) }
 END
 done
+# The new field becomes a local variable, so the main package may go on allocating the old struct.
+CONSTRAINT='//go:build go1.21' library unique '//+' '' << 'END'
+type Counter struct {
+	total int
+//+	seen  map[rune]bool
+}
+
+func New() *Counter {
+	return &Counter{
+//+		seen: make(map[rune]bool),
+	}
+}
+
+//go:noinline
+func (c *Counter) Count(text string) (n int) {
+	c.total++
+//+	clear(c.seen)
+	for _, letter := range text {
+//+		if c.seen[letter] { continue }
+//+		c.seen[letter] = true
+		n += min(int(letter), 1)
+	}
+	return n
+}
+END
 go_library v1.0.0 unused
 go_daemon -trimpath
 
@@ -103,7 +128,7 @@ mkdir checkout
   cat << 'END'
 import "syscall"
 type secret int
-var check = called.Check
+var check, counter = called.Check, unique.New()
 func (secret) Wipe() { println("wiped") }
 //go:noinline
 func serve(client int) {
@@ -120,6 +145,9 @@ func serve(client int) {
 	}
 	if !check(number) {
 		text += " checked"
+	}
+	if counter.Count("aba") == 2 {
+		text += " unique"
 	}
 	if copied.Check(number) && number < inlined.Limit() && inlined.Check(number) && generic.Check(number, 0) && generic.Plain(number) && number < constant.Limit && constant.Check(number) && buffer.Last == 1 {
 		text += " accepted"
@@ -144,6 +172,7 @@ fate variable live
 fate named live
 fate loop live
 fate called live
+fate unique live
 fate copied open 'it is inlined into main.serve'
 fate inlined open 'can be inlined'
 fate generic open 'is generic'
@@ -151,9 +180,9 @@ fate constant open 'its value changes'
 fate layout open 'layout or signature changes'
 fate escape open 'keeps or changes an argument'
 fate method open 'calls Wipe through an interface'
-json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(5) | true]'
+json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(6) | true]'
 json 'all(.restarts[]; .state != "offered")'
-answers 'denied set known added checked accepted'
+answers 'denied set known added checked unique accepted'
 exits 0 suture fix --undo
 answers 'unset accepted'
 stop
@@ -164,4 +193,4 @@ start stripped
 exits 3 suture fix stripped --yes --probation 1s --json
 fate plain live
 fate variable open 'no rebuilt code shows where'
-answers 'denied unset known added checked accepted'
+answers 'denied unset known added checked unique accepted'

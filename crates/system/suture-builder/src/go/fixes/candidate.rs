@@ -7,8 +7,8 @@ mod toolchain;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 
 use semver::Version;
 use suture_advisory::incoming::FixLocation;
@@ -19,7 +19,7 @@ use self::standard::Span;
 use super::trees::{Module, ModulePath, Trees, Versions};
 use super::{merge, source, testing};
 use crate::error::BuildError;
-use crate::go::files::{built_from, is_go};
+use crate::go::files::{built_from, go_files, is_go};
 use crate::go::modules::{self, STANDARD, number};
 use crate::go::versions::Target;
 use crate::ports::changes::{Backport, Changes, Port, TestFile, Upstream as _, read, take_of};
@@ -366,6 +366,11 @@ fn picked(trees: &Trees<'_>, module: &str, tree: &Path, changes: Changes) -> Vec
 }
 
 impl FileChange {
+    /// The sources of its package in the release that it is from.
+    pub(super) fn package(&self) -> Vec<String> {
+        go_files(&self.tree.join(&self.owner.1)).flat_map(fs::read_to_string).collect()
+    }
+
     fn new(
         trees: &Trees<'_>,
         owner: ModulePath,

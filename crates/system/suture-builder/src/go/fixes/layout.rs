@@ -20,8 +20,9 @@ pub(super) fn obstacle(candidate: &Candidate, trees: &mut Trees<'_>, program: &[
 }
 
 fn in_file(file: &FileChange, trees: &mut Trees<'_>, program: &[u8]) -> Option<String> {
-    let [running, old, new] =
-        [&file.running, &file.old, &file.new].map(|side| str::from_utf8(side.as_ref()?).ok());
+    let fixed = file.localised(file.new.as_deref());
+    let [running, old, new] = [file.running.as_deref(), file.old.as_deref(), fixed.as_deref()]
+        .map(|side| str::from_utf8(side?).ok());
     let package = running?.lines().find_map(|line| words(line.strip_prefix("package ")?).next())?;
     let [running, old, new] = [running?, old?, new?].map(structs);
     let has = |text: &[u8]| memmem::find(program, text).is_some();

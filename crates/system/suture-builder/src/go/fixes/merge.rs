@@ -52,6 +52,7 @@ impl Merger {
         for ((module, path), (content, last)) in &files {
             let running = trees.tree(module, &Versions::new())?;
             let target = Target::new(&trees.recipe, module, trees.source, [&running, &running, &last.tree])?;
+            let content = last.localised(content.as_deref());
             fix.diff.extend(target.diff(path, &running, content.as_deref())?);
         }
         if let Some(((module, directory), functions)) = hooked(candidates)? {

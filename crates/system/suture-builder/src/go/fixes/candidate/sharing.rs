@@ -9,7 +9,6 @@ use suture_advisory::incoming::FixLocation;
 
 use super::super::outline::{Declaration, Outline, bare, is_exported, reached};
 use super::super::source::words;
-use super::standard::package;
 use super::{Candidate, FileChange, Method};
 use crate::go::files::is_go;
 
@@ -137,7 +136,7 @@ impl Candidate {
             files().zip(&outlines).flat_map(|((at, file), sides)| Edit::all(at, &file.package, sides));
         let packages: BTreeMap<_, &FileChange> =
             files().map(|(_, file)| (file.package.as_str(), file)).collect();
-        let sources: Vec<_> = packages.into_iter().map(|(name, file)| (name, package(file))).collect();
+        let sources: Vec<_> = packages.into_iter().map(|(name, file)| (name, file.package())).collect();
         let sources = sources
             .iter()
             .map(|(name, texts)| (*name, texts.iter().map(|text| Outline::of(text)).collect()))

@@ -107,15 +107,10 @@ fn names(declarations: &[&Declaration<'_>]) -> BTreeSet<String> {
     declarations.iter().flat_map(|one| &one.names).map(|name| (*name).to_owned()).collect()
 }
 
-/// The sources of a package in the release that a file is from.
-pub(super) fn package(file: &FileChange) -> Vec<String> {
-    go_files(&file.tree.join(&file.owner.1)).flat_map(fs::read_to_string).collect()
-}
-
 /// Whether the functions of the advisory lead to a change. Some advisories name only the callers of the fixed code.
 fn is_called(whole: &Candidate, fix: &FixLocation) -> bool {
     whole.files.iter().filter(|file| fix.packages.contains(&file.package)).any(|file| {
-        let sources = package(file);
+        let sources = file.package();
         let all: Vec<_> = sources.iter().map(|text| Outline::of(text)).collect();
         let names = reached(fix.functions.clone(), all.iter().flat_map(|file| &file.declarations));
         file.declarations.keys().any(|name| names.contains(name))
@@ -137,7 +132,7 @@ fn narrowed(whole: &Candidate, fix: &FixLocation) -> Option<Candidate> {
     }
     let (mut narrow, mut seen, mut used) = (whole.clone(), BTreeSet::new(), BTreeSet::new());
     for file in whole.files.iter().filter(is_named).filter(|file| seen.insert(&file.owner)) {
-        let (texts, sources) = (texts(whole, &file.owner), package(file));
+        let (texts, sources) = (texts(whole, &file.owner), file.package());
         let (files, all) =
             (outlines(&texts), sources.iter().map(|text| Outline::of(text)).collect::<Vec<_>>());
         let changed = changed(&files);
@@ -224,7 +219,7 @@ impl FileChange {
             };
             if after.is_function() {
                 let is_unused =
-                    |name: &&str| !package(self).iter().any(|text| super::source::uses(text, name));
+                    |name: &&str| !self.package().iter().any(|text| super::source::uses(text, name));
                 after.names.iter().all(|name| is_exported(name) && is_unused(name))
             } else {
                 let lines = |text: &str| -> BTreeSet<String> {
