@@ -118,6 +118,15 @@ func (c *Counter) Count(text string) (n int) {
 	return n
 }
 END
+# The release before the fix adds a method, and the advisory names only a caller of the fixed function.
+source=$'package later\ntype Kind int\n//go:noinline\nfunc word() string { return "" }\n//go:noinline\nfunc Text() string { return word() }'
+method=$'\nfunc (Kind) String() string { return "kind" }'
+go_module example.org/later v1.0.0 <<< "$source"
+go_module example.org/later v1.0.1 <<< "$source$method"
+go_module example.org/later v1.0.2 <<< "${source/'""'/'" later"'}$method"
+EDIT='.affected[0].ecosystem_specific.imports = [{path: "example.org/later", symbols: ["Text"]}]' \
+  advisory "CVE-2099-$((1000 + ++count))" Go example.org/later 0 1.0.2
+ids[count]=later
 go_library v1.0.0 unused
 go_daemon -trimpath
 
@@ -147,7 +156,7 @@ func serve(client int) {
 		text += " checked"
 	}
 	if counter.Count("aba") == 2 {
-		text += " unique"
+		text += " unique" + later.Text()
 	}
 	if copied.Check(number) && number < inlined.Limit() && inlined.Check(number) && generic.Check(number, 0) && generic.Plain(number) && number < constant.Limit && constant.Check(number) && buffer.Last == 1 {
 		text += " accepted"
@@ -173,6 +182,7 @@ fate named live
 fate loop live
 fate called live
 fate unique live
+fate later live
 fate copied open 'it is inlined into main.serve'
 fate inlined open 'can be inlined'
 fate generic open 'is generic'
@@ -180,9 +190,9 @@ fate constant open 'its value changes'
 fate layout open 'layout or signature changes'
 fate escape open 'keeps or changes an argument'
 fate method open 'calls Wipe through an interface'
-json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(6) | true]'
+json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(7) | true]'
 json 'all(.restarts[]; .state != "offered")'
-answers 'denied set known added checked unique accepted'
+answers 'denied set known added checked unique later accepted'
 exits 0 suture fix --undo
 answers 'unset accepted'
 stop
@@ -193,4 +203,4 @@ start stripped
 exits 3 suture fix stripped --yes --probation 1s --json
 fate plain live
 fate variable open 'no rebuilt code shows where'
-answers 'denied unset known added checked unique accepted'
+answers 'denied unset known added checked unique later accepted'

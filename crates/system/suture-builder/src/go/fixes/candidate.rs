@@ -133,7 +133,10 @@ impl Candidate {
                 Err(error) => all.extend([upgrade, Err(error)]),
             }
         } else {
-            let mut ports = [upgrade, Self::backport(trees, compared, module, fix)];
+            let backport = Self::backport(trees, compared, module, fix);
+            let both = upgrade.iter().flatten().zip(backport.iter().flatten()).next();
+            let plain = both.and_then(|(upgrade, last)| upgrade.without_earlier_methods(last, fix));
+            let mut ports = [upgrade, backport.map(|found| found.filter(|found| found.has_fix(fix)))];
             // Several releases of a module seldom go live. The named functions show that the last one has the fix.
             if !fix.functions.is_empty() {
                 ports.reverse();
@@ -143,7 +146,7 @@ impl Candidate {
             let reached = smallest.map_or(Ok(None), |port| port.reached(trees, fix));
             let own =
                 reached.iter().flatten().next().or(smallest).and_then(|port| port.without(&others, fix));
-            all.extend(ports.into_iter().chain([reached, Ok(own)]));
+            all.extend(ports.into_iter().chain([reached, Ok(own), Ok(plain)]));
             if !fix.packages.is_empty() {
                 all.push(Self::upgrade(trees, compared, module, &fix.version, &BTreeSet::new()));
             }
@@ -242,8 +245,7 @@ impl Candidate {
         let Some(before) = modules::previous(module, &release)?.filter(|before| *before > running) else {
             return Ok(None);
         };
-        let found = Self::between(trees, compared, module, Some(&before), &release, &fix.packages)?;
-        Ok(Some(found).filter(|found| found.has_fix(fix)))
+        Self::between(trees, compared, module, Some(&before), &release, &fix.packages).map(Some)
     }
 
     /// An advisory may name a later release than the one that made the fix.

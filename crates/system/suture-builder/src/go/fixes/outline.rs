@@ -75,6 +75,10 @@ impl Declaration<'_> {
         self.key.0.split('.').next().unwrap_or_default()
     }
 
+    pub(super) fn is_exported_method(&self) -> bool {
+        !self.receiver().is_empty() && self.names.iter().any(|name| is_exported(name))
+    }
+
     pub(super) fn is_among(&self, names: &BTreeSet<String>) -> bool {
         self.names.iter().any(|name| names.contains(*name))
     }

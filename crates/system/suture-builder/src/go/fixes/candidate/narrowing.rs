@@ -5,11 +5,13 @@ use std::fs;
 
 use suture_advisory::incoming::{FixLink, FixLocation};
 
+use super::super::outline::Declaration;
 use super::super::trees::{Trees, Versions};
 use super::super::{blame, reach, source};
-use super::{Candidate, FileChange};
+use super::standard::{is_called, outlines};
+use super::{Candidate, FileChange, Method};
 use crate::error::BuildError;
-use crate::go::files::go_files;
+use crate::go::files::{go_files, is_go};
 use crate::ports::commits::Repositories;
 
 impl Candidate {
@@ -59,6 +61,39 @@ impl Candidate {
         narrow.files.retain(|file| kept.contains(&file.owner));
         narrow.packages.retain(|package, _| kept.contains(package));
         Ok((is_named && narrow.files.len() < self.files.len()).then_some(narrow))
+    }
+
+    /// This upgrade without the exported methods that its old types have gained before the `last` release, which has
+    /// the fix. Live values can't get such a method. A direct call of one then fails to compile.
+    pub(super) fn without_earlier_methods(&self, last: &Self, fix: &FixLocation) -> Option<Self> {
+        let mut narrow = Self { method: Method::Backport, ..self.clone() };
+        for package in &fix.packages {
+            let is_own = |file: &FileChange| file.package == *package && is_go(&file.path);
+            let texts: Vec<_> =
+                self.files.iter().filter(|file| is_own(file)).map(FileChange::texts).collect();
+            let sides = outlines(&texts);
+            let is_new = |key: &str| {
+                let has = |side: usize| {
+                    sides.iter().flat_map(|file| &file[side].declarations).any(|one| one.key.0 == key)
+                };
+                has(1) && !has(0)
+            };
+            let is_of_fix = |name: &&str| {
+                last.files.iter().any(|file| is_own(file) && file.declarations.contains_key(*name))
+            };
+            let is_left = |one: &Declaration<'_>| {
+                one.is_exported_method()
+                    && is_new(&one.key.0)
+                    && !is_new(&format!(".{}", one.receiver()))
+                    && !one.names.iter().any(is_of_fix)
+            };
+            for (file, [_, new]) in narrow.files.iter_mut().filter(|file| is_own(file)).zip(&sides) {
+                if new.declarations.iter().any(is_left) {
+                    file.take(&|one| !is_left(one));
+                }
+            }
+        }
+        (narrow.files != self.files && is_called(last, fix)).then_some(narrow)
     }
 
     /// Whether it changes vulnerable functions, and this program has none of those.

@@ -31,7 +31,7 @@ impl<'a> Edit<'a> {
             let sides = [old.get(declaration), new.get(declaration)];
             let fields = sides[0].zip(sides[1]).and_then(|(before, after)| added_fields(before, after));
             // A new method may make its type implement an interface, and startup code runs without a caller.
-            let is_implicit = is_exported_method(declaration)
+            let is_implicit = declaration.is_exported_method()
                 || declaration.names.iter().any(|name| ["init", "_"].contains(name));
             Self {
                 file,
@@ -65,10 +65,6 @@ fn references(one: &Declaration<'_>) -> BTreeSet<String> {
         !one.names.contains(&name.as_str()) || words(&code).filter(|word| word == name).count() > 1
     });
     all
-}
-
-fn is_exported_method(one: &Declaration<'_>) -> bool {
-    !one.receiver().is_empty() && one.names.iter().any(|name| is_exported(name))
 }
 
 /// The new fields of a struct, if they are unexported and nothing else of it changes.
@@ -115,7 +111,7 @@ fn foreign<'a>(
         // By their names, methods such as `Close` would lead to the whole package.
         let code = files
             .flat_map(|file| &file.declarations)
-            .filter(|one| !one.head.starts_with("type ") && !is_exported_method(one));
+            .filter(|one| !one.head.starts_with("type ") && !one.is_exported_method());
         let used = reached(edit.uses.clone(), code);
         kept.extend(left.extract_if(.., |other| {
             other.is_among(&used, edit.package) || edit.is_among(&other.uses, other.package)

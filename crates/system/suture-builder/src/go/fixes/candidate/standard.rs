@@ -108,7 +108,7 @@ fn names(declarations: &[&Declaration<'_>]) -> BTreeSet<String> {
 }
 
 /// Whether the functions of the advisory lead to a change. Some advisories name only the callers of the fixed code.
-fn is_called(whole: &Candidate, fix: &FixLocation) -> bool {
+pub(super) fn is_called(whole: &Candidate, fix: &FixLocation) -> bool {
     whole.files.iter().filter(|file| fix.packages.contains(&file.package)).any(|file| {
         let sources = file.package();
         let all: Vec<_> = sources.iter().map(|text| Outline::of(text)).collect();
@@ -197,12 +197,17 @@ impl FileChange {
     /// A file that is added or removed stays whole.
     pub(super) fn select(&mut self, is_taken: &dyn Fn(&Declaration<'_>) -> bool) {
         if self.old.is_some() && self.new.is_some() && is_go(&self.path) {
-            let [old, new] = self.texts();
-            let text = select(&Outline::of(&old), &Outline::of(&new), is_taken);
-            let text = with_imports(&text, [&old, &old, &new]);
-            self.declarations = super::source::changed_declarations(&old, &text);
-            self.new = Some(text.into_bytes().into());
+            self.take(is_taken);
         }
+    }
+
+    /// Keeps only the changes of these declarations.
+    pub(super) fn take(&mut self, is_taken: &dyn Fn(&Declaration<'_>) -> bool) {
+        let [old, new] = self.texts();
+        let text = select(&Outline::of(&old), &Outline::of(&new), is_taken);
+        let text = with_imports(&text, [&old, &old, &new]);
+        self.declarations = super::source::changed_declarations(&old, &text);
+        self.new = Some(text.into_bytes().into());
     }
 
     /// Leaves out the edits of declarations that the `running` package lacks, if that can't hide a part of the fix:
