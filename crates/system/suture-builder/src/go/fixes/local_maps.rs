@@ -78,11 +78,10 @@ impl Field<'_> {
             && count(&body, "func") == 0
             && package.iter().filter(|file| count(file, name) > 0).count() == 1;
         (is_local && !may_recur(method, &body, package)).then(|| {
-            rest.replacen(
-                method.text,
-                &format!("{start}\n\t{name} := {made}\n{}", end.replace(&access, name)),
-                1,
-            )
+            // Another field's name may begin with this one's.
+            let local = |text: String, form: &String| text.replace(form, &form.replace(&access, name));
+            let end = uses.iter().fold(end.to_owned(), local);
+            rest.replacen(method.text, &format!("{start}\n\t{name} := {made}\n{end}"), 1)
         })
     }
 }
@@ -119,6 +118,12 @@ mod tests {
             ported.contains("0\n\tseen := make(map[string]bool)\n\tseen[t.key()] = len(seen) > 0\n}"),
             "{ported}"
         );
+    }
+
+    #[test]
+    fn a_field_with_a_longer_name_stays() {
+        let ported = port(&TEXT.replace("> 0\n", "> 0\n\tt.seenAll++\n"), "").unwrap();
+        assert!(ported.contains("\tt.seenAll++\n"), "{ported}");
     }
 
     #[test]
