@@ -51,8 +51,6 @@ pub(crate) enum Keeper {
     Variable(Id),
     /// The frame or the receiver of a function, or a goroutine that it starts.
     Function(Id),
-    /// The serving loop of a function, from one round to the next.
-    Loop(Id),
     /// The `sync.Pool` that this function fills.
     Pool(Id),
     /// The callers of this constructor, which the build doesn't show.
@@ -235,7 +233,7 @@ impl<'a, 'd> Search<'a, 'd> {
                 && (self.is_held_in_loop(context, origin, at)
                     || self.is_set_in_loop(context, origin, (at, place)))
             {
-                self.keep(context, origin.unwrap_or(0), Keeper::Loop(function));
+                self.keep(context, origin.unwrap_or(0), Keeper::Function(function));
             }
         }
     }

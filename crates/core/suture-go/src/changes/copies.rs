@@ -235,7 +235,7 @@ fn array_copies(analysis: &Analysis<'_, '_>, function: Id) -> Vec<(usize, Place)
     moves(&body).filter_map(of_parameter).collect()
 }
 
-/// The caller whose serving loop passes down the object that a step uses, which then lives as long as a connection.
+/// The function whose serving loop passes down the object that a step uses, which then lives as long as a connection.
 pub(super) fn serving_owner(
     old: &Analysis<'_, '_>,
     function: Id,
@@ -247,9 +247,9 @@ pub(super) fn serving_owner(
         parameters
             .flat_map(move |(_, place)| old.sites(used.0).into_iter().map(move |(id, at)| (id, at, place)))
     });
-    uses.into_iter().filter(|(id, ..)| *id != function).find_map(|used @ (id, at, _)| {
+    uses.into_iter().find_map(|used @ (id, at, _)| {
         let serving = old.serving(id);
         let is_older = origins(used).any(|(origin, _)| origin.is_none_or(|made| !serving.contains(&made)));
-        (serving.contains(&at) && is_older).then_some(Keeper::Loop(id))
+        (serving.contains(&at) && is_older).then_some(Keeper::Function(id))
     })
 }

@@ -80,11 +80,7 @@ fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id,
         });
         sites.flat_map(|site| Search::keepers_of_address(old, site)).find_map(|keeper| match keeper {
             Keeper::Variable(id) if is_gone(id) || repairs::changes(edits, old.name(id)) => None,
-            Keeper::Variable(id)
-            | Keeper::Function(id)
-            | Keeper::Loop(id)
-            | Keeper::Pool(id)
-            | Keeper::Callers(id) => Some(id),
+            Keeper::Variable(id) | Keeper::Function(id) | Keeper::Pool(id) | Keeper::Callers(id) => Some(id),
         })
     };
     let removed = old_code.iter().filter(|(id, code)| code.closure_size == 0 && is_removed(*id));
@@ -114,8 +110,6 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
     }
     found.extend(copies::keepers(edits, edit, outputs.iter().map(|(output, _)| *output)));
     found.extend(recomputed::keepers(edits, edit, counted));
-    // The function's own loop ends with an old frame, and the process shows those.
-    found.retain(|keeper| *keeper != Keeper::Loop(before));
     let mut keepers: Vec<_> = found.into_iter().map(|keeper| (old, keeper)).collect();
     if !runs.roots.is_empty() || old.is_guarded(before) {
         let is_added = |output: &&Output<'_>| {
@@ -144,7 +138,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
         (Some(Root::Startup), _) => "runs only at startup".to_owned(),
         (Some(Root::Once(_)), _) => "runs only once, under a sync.Once".to_owned(),
         (_, Some((_, Keeper::Pool(_)))) => "makes values that a sync.Pool keeps".to_owned(),
-        (_, Some((side, Keeper::Variable(id) | Keeper::Function(id) | Keeper::Loop(id)))) => {
+        (_, Some((side, Keeper::Variable(id) | Keeper::Function(id)))) => {
             format!("makes values that {} keeps", side.name(*id))
         }
         (_, Some((side, Keeper::Callers(id)))) => {

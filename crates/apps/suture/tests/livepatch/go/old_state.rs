@@ -102,30 +102,21 @@ fn ordinary_fixes_and_repaired_results_are_protected() {
     assert_eq!(target.ask("1000"), "49");
 }
 
-/// Each call of `session` has its own object, unless the loop of `main` lends one.
+/// The frame of `login` has ended while `serve` still uses its result.
 const OWN_LOOP: &str = r#"package main
-import ("bufio"; "os"; "strconv")
+import ("bufio"; "os")
 type state struct{ rights int }
 var lines = bufio.NewScanner(os.Stdin)
-func say(n int) { os.Stdout.WriteString(strconv.Itoa(n) + "\n") }
-func session(s *state) { for say(0); lines.Scan() && lines.Text() != "end"; say(s.rights) { s.rights = len(lines.Text()) & «7|3» } }
-func fresh() { session(&state{}) }
-func main() { lent := &state{}; for lines.Scan() { CALL; say(lent.rights) } }
+func (s *state) login() { for lines.Scan() && lines.Text() != "end" { s.rights = len(lines.Text()) & «7|3» } }
+func (s *state) serve() { for lines.Scan() { println(s.rights) } }
+func handle(s *state) { s.login(); s.serve() }
+func main() { for lines.Scan() { go handle(&state{}) } }
 "#;
 
 #[test]
-fn what_a_changed_loop_keeps_for_itself_ends_with_its_frame() {
-    let (_, built) = changed(INSTALLED, &OWN_LOOP.replace("CALL", "session(lent)"), "");
-    let kept = listed(&built, "already_run", &["function", "why"]);
-    assert_eq!(kept, ["main.session makes values that main.main keeps"]);
-
-    let (pair, _) = changed(INSTALLED, &OWN_LOOP.replace("CALL", "fresh()"), "");
-    let mut target = pair.start();
-    assert_eq!(["open", "seven.."].map(|line| target.ask(line)), ["0", "7"]);
-    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
-    assert_eq!(pair.ps(&target)["patches"][0]["old_code"][0]["function"], "main.session");
-    assert_eq!(["end", "open", "seven.."].map(|line| target.ask(line)), ["0", "0", "3"]);
-    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(0));
+fn what_a_changed_loop_stores_may_outlive_its_frame() {
+    let (_, built) = changed(INSTALLED, OWN_LOOP, "");
+    assert_eq!(listed(&built, "already_run", &["function"]), ["main.(*state).login"]);
 }
 
 #[test]

@@ -15,7 +15,7 @@ impl Search<'_, '_> {
             self.add(&context.doubtful_if(true), Lead::Value((Some(at), slot)));
         }
         if self.is_stored_in_loop(context, at, place) {
-            self.keep(context, at, Keeper::Loop(context.function));
+            self.keep(context, at, Keeper::Function(context.function));
         }
         let used = (at, place);
         for (origin, place) in body.object_origins(at, place) {
