@@ -71,16 +71,16 @@ impl Field<'_> {
         let (code, body) =
             (bare(end), bare(&method.text[method.text.find(method.head)? + method.head.len()..]));
         // These uses can't pass the map on.
-        let uses = [format!("{access}["), format!("len({access})"), format!("delete({access},")];
+        let forms = [format!("{access}["), format!("len({access})"), format!("delete({access},")];
         let is_local = count(start, name) == 0
-            && uses.iter().map(|form| code.matches(form).count()).sum::<usize>() == count(end, name)
+            && forms.iter().map(|form| code.matches(form).count()).sum::<usize>() == count(end, name)
             && body.matches(&format!("{receiver}.")).count() == count(&body, receiver)
             && count(&body, "func") == 0
             && package.iter().filter(|file| count(file, name) > 0).count() == 1;
         (is_local && !may_recur(method, &body, package)).then(|| {
             // Another field's name may begin with this one's.
             let local = |text: String, form: &String| text.replace(form, &form.replace(&access, name));
-            let end = uses.iter().fold(end.to_owned(), local);
+            let end = forms.iter().fold(end.to_owned(), local);
             rest.replacen(method.text, &format!("{start}\n\t{name} := {made}\n{end}"), 1)
         })
     }
