@@ -119,6 +119,31 @@ fn what_a_changed_loop_stores_may_outlive_its_frame() {
     assert_eq!(listed(&built, "already_run", &["function"]), ["main.(*state).login"]);
 }
 
+/// Only the slice of `echo` ends with its frame.
+const OWN_SLICE: &str = r#"package main
+import ("bufio"; "os"; "strings")
+type state struct{ rights []string }
+var lines = bufio.NewScanner(os.Stdin)
+func (s *state) echo() { LOOP; println(strings.Join(words, " ")) }
+func (s *state) returned() []string { LOOP; return words }
+func (s *state) stored() { LOOP; s.rights = words }
+func (s *state) cut() { LOOP; s.rights = words[1:] }
+func (s *state) passed() { LOOP; s.set(words) }
+func (s *state) set(words []string) { s.rights = words }
+func (s *state) serve() { for lines.Scan() { println(s.rights[0]) } }
+func handle(s *state) { s.echo(); s.rights = s.returned(); s.stored(); s.cut(); s.passed(); s.serve() }
+func main() { for lines.Scan() { go handle(&state{}) } }
+"#;
+
+#[test]
+fn a_slice_that_stays_in_its_frame_is_no_old_state() {
+    let filling = r#"var words []string
+        for lines.Scan() { if len(words) > 2 { «words[len(words)-1] += s.rights[0]|break» } else { words = append(words, "") } }"#;
+    let (_, built) = changed(INSTALLED, &OWN_SLICE.replace("LOOP", filling), "");
+    let expected = ["cut", "passed", "returned", "stored"].map(|name| format!("main.(*state).{name}"));
+    assert_eq!(listed(&built, "already_run", &["function"]), expected);
+}
+
 #[test]
 fn a_hook_before_the_switch_repairs_nothing_with_a_changed_function() {
     let source = r#"package main
