@@ -166,7 +166,8 @@ func main() {
 fn values_of_a_replaced_patch_are_old_code_until_they_are_gone() {
     for version in [DEBIAN, INSTALLED] {
         let (pair, first) = changed(version, VALUES, "");
-        let second = build_side(pair.directory(), version, (VALUES, 2), "-o 2.delta");
+        // The search for old state also finds these values, but can't tell when they are gone.
+        let second = build_side(pair.directory(), version, (VALUES, 2), "-o 2.delta --data=main.fill=keep");
         assert_eq!([first.exit, second.exit], [Some(0); 2], "{first:?} {second:?}");
         for (line, function) in [
             ("function variable", "main.plain"),
