@@ -220,26 +220,6 @@ impl<'d> Body<'d> {
         allocators.iter().any(|start| self.callee(at).starts_with(start))
     }
 
-    /// Whether a step finds a local slice in a place, whose array the function passes to nothing that could keep it.
-    pub(crate) fn ends_with_frame(&self, at: usize, place: Place) -> bool {
-        const GROW: &str = "runtime.growslice";
-        let is_private = |(at, place): (usize, Place)| match self.steps[at].action {
-            Action::Load | Action::Compare => true,
-            Action::Store => !self.steps[at].reads.contains(&place),
-            _ => self.callee(at) == GROW || self.callee(at).starts_with("strings."),
-        };
-        let is_local = |(origin, place): Origin| {
-            origin.is_some_and(|made| {
-                let step = &self.steps[made];
-                let is_nil =
-                    step.action == Action::Compute && step.reads.is_empty() && self.target(made).is_none();
-                let is_array = step.action == Action::FrameAddress || self.callee(made) == GROW;
-                is_nil || is_array && self.possible_uses(origin, place).into_iter().all(is_private)
-            })
-        };
-        self.origins(at, place).into_iter().all(is_local)
-    }
-
     /// Whether a store fills a new element of a slice.
     pub(crate) fn appends(&self, store: usize) -> bool {
         let addresses = |at: usize| {

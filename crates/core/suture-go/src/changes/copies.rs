@@ -250,8 +250,6 @@ pub(super) fn serving_owner(
     uses.into_iter().find_map(|used @ (id, at, _)| {
         let serving = old.serving(id);
         let is_older = origins(used).any(|(origin, _)| origin.is_none_or(|made| !serving.contains(&made)));
-        // The process counts the old frames of the changed function.
-        let is_counted = || id == function && old.body(id).ends_with_frame(at, used.2);
-        (serving.contains(&at) && is_older && !is_counted()).then_some(Keeper::Function(id))
+        (serving.contains(&at) && is_older).then_some(Keeper::Function(id))
     })
 }

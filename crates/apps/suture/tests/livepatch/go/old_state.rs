@@ -119,28 +119,30 @@ fn what_a_changed_loop_stores_may_outlive_its_frame() {
     assert_eq!(listed(&built, "already_run", &["function"]), ["main.(*state).login"]);
 }
 
-/// Only the slice of `echo` ends with its frame.
+/// The slice of `joined` and `element` ends with its frame, but its content stays.
 const OWN_SLICE: &str = r#"package main
 import ("bufio"; "os"; "strings")
-type state struct{ rights []string }
+type state struct{ name, role string; rights []string }
 var lines = bufio.NewScanner(os.Stdin)
-func (s *state) echo() { LOOP; println(strings.Join(words, " ")) }
+func (s *state) joined() { LOOP; s.role = strings.Join(words, " ") }
+func (s *state) element() { LOOP; s.role = words[2] }
 func (s *state) returned() []string { LOOP; return words }
 func (s *state) stored() { LOOP; s.rights = words }
 func (s *state) cut() { LOOP; s.rights = words[1:] }
 func (s *state) passed() { LOOP; s.set(words) }
 func (s *state) set(words []string) { s.rights = words }
-func (s *state) serve() { for lines.Scan() { println(s.rights[0]) } }
-func handle(s *state) { s.echo(); s.rights = s.returned(); s.stored(); s.cut(); s.passed(); s.serve() }
+func (s *state) serve() { for lines.Scan() { println(s.role, s.rights[0]) } }
+func handle(s *state) { s.joined(); s.element(); s.rights = s.returned(); s.stored(); s.cut(); s.passed(); s.serve() }
 func main() { for lines.Scan() { go handle(&state{}) } }
 "#;
 
 #[test]
-fn a_slice_that_stays_in_its_frame_is_no_old_state() {
+fn what_a_changed_loop_collects_in_a_slice_may_outlive_its_frame() {
     let filling = r#"var words []string
-        for lines.Scan() { if len(words) > 2 { «words[len(words)-1] += s.rights[0]|break» } else { words = append(words, "") } }"#;
+        for lines.Scan() { if len(words) > 2 { «words[len(words)-1] += s.name|break» } else { words = append(words, "") } }"#;
     let (_, built) = changed(INSTALLED, &OWN_SLICE.replace("LOOP", filling), "");
-    let expected = ["cut", "passed", "returned", "stored"].map(|name| format!("main.(*state).{name}"));
+    let expected = ["cut", "element", "joined", "passed", "returned", "stored"]
+        .map(|name| format!("main.(*state).{name}"));
     assert_eq!(listed(&built, "already_run", &["function"]), expected);
 }
 
