@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 )
 
@@ -44,29 +43,20 @@ func acceptsChunk(isMalformed bool) bool {
 	return strings.Contains(body, `"result"`)
 }
 
-// Calls gRPC's health check. Go's own client would refuse a path without its slash.
-func acceptsMethod(isMalformed bool) bool {
-	const data, headers, reset, settings, endOfStream, endOfHeaders = 0, 1, 3, 4, 1, 4
-	frame := func(kind, flags, stream byte, payload ...byte) []byte {
-		return append([]byte{0, 0, byte(len(payload)), kind, flags, 0, 0, 0, stream}, payload...)
-	}
-	var fields []byte
-	for _, field := range [][2]string{
-		{":method", "POST"}, {":scheme", "http"}, {":authority", "localhost"},
-		{":path", choose(isMalformed, "/", "") + "grpc.health.v1.Health/Check"}, {"content-type", "application/grpc"},
-	} {
-		fields = fmt.Appendf(fields, "\x00%c%s%c%s", len(field[0]), field[0], len(field[1]), field[1])
-	}
-	peer := connect(*httpPort)
+// The fixed parser ignores all cookies of a request that has more than 3,000.
+func acceptsCookies(isMalformed bool) bool {
+	const hello = "CONNECT {}\r\nPING\r\n"
+	peer := connect(*natsPort)
 	defer peer.Close()
-	must(peer.Write(slices.Concat([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), frame(settings, 0, 0),
-		frame(headers, endOfHeaders, 1, fields...), frame(data, endOfStream, 1, 0, 0, 0, 0, 0))))
-	for head := make([]byte, 9); ; {
-		must(io.ReadFull(peer, head))
-		payload := make([]byte, int(head[0])<<16|int(head[1])<<8|int(head[2]))
-		must(io.ReadFull(peer, payload))
-		if kind := head[3]; kind == data || kind == reset || kind == headers && head[4]&endOfStream != 0 {
-			return kind == data && len(payload) > 0 && payload[0] == 0
+	must(fmt.Fprintf(peer, "GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"+
+		"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nCookie: user=app; pass=app-secret%s\r\n\r\n",
+		strings.Repeat("; a=b", choose(isMalformed, 2_998, 2_999))))
+	for lines := bufio.NewScanner(peer); lines.Scan(); {
+		if strings.Contains(lines.Text(), "INFO {") {
+			must(peer.Write(append([]byte{0x82, 0x80 | byte(len(hello)), 0, 0, 0, 0}, hello...)))
+		} else if strings.Contains(lines.Text(), "PONG") {
+			return true
 		}
 	}
+	return false
 }

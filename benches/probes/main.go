@@ -21,6 +21,8 @@ var (
 	httpPort = flag.String("http", "", "the port of plain HTTP")
 	tlsPort  = flag.String("tls", "", "the port of HTTP over TLS")
 	query    = flag.String("query", "", "a path whose constant answer depends on its query")
+	natsPort = flag.String("nats", "", "the port of NATS over WebSocket, which reads a login from cookies")
+	logFile  = flag.String("log", "", "the file in which the daemon logs failed handshakes")
 	rpc      = flag.String("post", "", "a path that reads JSON-RPC")
 )
 
@@ -28,12 +30,16 @@ var (
 var probes = map[string]func(isMalformed bool) bool{
 	"CVE-2025-22871": acceptsChunk,
 	"CVE-2025-47912": acceptsHost("[example.org]"),
+	"CVE-2025-58186": acceptsCookies,
+	"CVE-2025-58189": logsProtocol,
 	"CVE-2025-61726": acceptsQuery,
 	"CVE-2025-61730": acceptsHello,
 	"CVE-2026-25679": acceptsHost("a[::1]"),
 	"CVE-2026-32283": acceptsKeyRecord,
 	"CVE-2026-33186": acceptsMethod,
+	"CVE-2026-56853": awaitsPreface,
 	"CVE-2026-56862": acceptsKeyUpdates,
+	"CVE-2026-73500": awaitsHandshake,
 }
 
 // A panic exits with 2.

@@ -4,6 +4,7 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hkdf"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/binary"
@@ -14,6 +15,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
 const handshakeRecord, headerLength = 22, 5
@@ -66,4 +68,34 @@ func acceptsKeyRecord(isMalformed bool) bool {
 
 func acceptsKeyUpdates(isMalformed bool) bool {
 	return acceptsRecords(slices.Repeat([][]byte{keyUpdate}, choose(isMalformed, 2, 40))...)
+}
+
+func shakesHands(protocol string) bool {
+	peer := tls.Client(connect(*tlsPort), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{protocol}})
+	defer peer.Close()
+	return peer.Handshake() == nil
+}
+
+// The fixed listener of etcd waits ten seconds for a handshake.
+func awaitsHandshake(isMalformed bool) bool {
+	if !isMalformed {
+		return shakesHands("h2")
+	}
+	peer := connect(*tlsPort)
+	must(0, peer.SetDeadline(time.Now().Add(10*time.Second+patience)))
+	return staysOpen(peer)
+}
+
+// The fixed error quotes the names of the protocols that a client asks for.
+func logsProtocol(isMalformed bool) bool {
+	name := choose(isMalformed, "h2", rand.Text())
+	if shakesHands(name) {
+		return !isMalformed
+	}
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(patience / 100) {
+		if log := string(must(os.ReadFile(*logFile))); isMalformed && strings.Contains(log, name) {
+			return strings.Contains(log, "["+name+"]")
+		}
+	}
+	panic("the daemon has not logged the failed handshake")
 }
