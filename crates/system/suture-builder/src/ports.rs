@@ -77,8 +77,12 @@ pub trait Ports {
     fn lacked_in(&self, changes: &BTreeSet<usize>, _functions: &BTreeSet<String>) -> BTreeSet<usize> {
         changes.clone()
     }
-    /// Lets the changes that were refused for one of these reasons be tried again.
-    fn retry(&mut self, _reasons: &BTreeSet<String>) {}
+    /// Refuses each untried change that edits all of these functions.
+    fn rule_out(&mut self, _functions: &BTreeSet<String>, _why: &str) {}
+    /// The changes that were refused for one of these reasons and get one more trial, because the `planned` one lacks their fix.
+    fn retry(&mut self, _planned: &BTreeSet<usize>, _reasons: &BTreeSet<String>) -> BTreeSet<usize> {
+        BTreeSet::new()
+    }
     /// The tests that a change adds, and then those that it alters.
     fn tests(&self, change: usize) -> Vec<Test>;
     /// Runs tests of one suite on the source with these changes. No test starts after the deadline.

@@ -218,8 +218,16 @@ impl Ports for GoFixes<'_> {
         frames::lacked(&numbered, functions)
     }
 
-    fn retry(&mut self, reasons: &BTreeSet<String>) {
-        self.search.retry(reasons);
+    fn rule_out(&mut self, functions: &BTreeSet<String>, why: &str) {
+        for (number, candidate) in self.candidates.iter().enumerate() {
+            if functions.iter().all(|name| frames::edits(candidate, &[name.clone()].into())) {
+                self.search.rule_out(number, why);
+            }
+        }
+    }
+
+    fn retry(&mut self, planned: &BTreeSet<usize>, reasons: &BTreeSet<String>) -> BTreeSet<usize> {
+        self.search.retry(planned, reasons)
     }
 
     fn tests(&self, change: usize) -> Vec<Test> {

@@ -25,6 +25,8 @@ pub(crate) struct Search {
     refused: BTreeMap<usize, String>,
     /// The refused candidates whose only obstacle is a conflict.
     conflicting: Set,
+    /// They have had their one [`Self::retry`].
+    retried: Set,
     /// A trial has at most half of the suspects of each.
     unexplained: Vec<Failure>,
 }
@@ -103,13 +105,31 @@ impl Search {
         !self.refused.contains_key(&candidate) && !self.held.contains(&candidate)
     }
 
-    /// Forgets the refusals for these reasons, and the conflicts that those candidates may resolve.
-    /// Only a fix without an accepted candidate is then tried again.
-    pub(crate) fn retry(&mut self, reasons: &BTreeSet<String>) {
-        if self.refused.values().any(|why| reasons.contains(why)) {
-            let conflicting = std::mem::take(&mut self.conflicting);
-            self.refused.retain(|candidate, why| !reasons.contains(why) && !conflicting.contains(candidate));
+    /// Refuses a candidate without a trial of its own, unless it has passed one.
+    pub(crate) fn rule_out(&mut self, candidate: usize, why: &str) {
+        if !self.accepted.contains(&candidate) {
+            self.refused.entry(candidate).or_insert_with(|| why.to_owned());
         }
+    }
+
+    /// Forgets the refusals for these reasons in each fix that has no other candidate left, and returns those candidates.
+    /// They may resolve earlier conflicts. `planned` is the next trial without them.
+    pub(crate) fn retry(&mut self, planned: &Set, reasons: &BTreeSet<String>) -> Set {
+        // Any other candidate is refused, or conflicts with the planned ones.
+        let is_left = |option: &usize| {
+            planned.contains(option)
+                || !self.refused.contains_key(option)
+                    && (self.held.contains(option) || self.must_wait(*option, planned))
+        };
+        let lost = self.options.iter().filter(|all| !all.iter().any(is_left)).flatten().copied();
+        let again = lost.filter(|option| self.refused.get(option).is_some_and(|why| reasons.contains(why)));
+        let again = &again.collect() - &self.retried;
+        if !again.is_empty() {
+            let conflicting = std::mem::take(&mut self.conflicting);
+            self.refused.retain(|option, _| !again.contains(option) && !conflicting.contains(option));
+            self.retried.extend(&again);
+        }
+        again
     }
 
     /// The members of a trial that have passed no earlier one.
@@ -221,6 +241,21 @@ mod tests {
         assert_eq!(run(&mut search, &[0].into(), |_, cause| [cause].into()), 2);
         assert_eq!(search.restart(Set::new()), [1].into());
         assert_eq!(search.next(&mut |_| Ok(())), Some([1, 2].into()));
+    }
+
+    #[test]
+    fn only_a_fix_without_another_candidate_is_retried_and_only_once() {
+        let (mut search, reasons) =
+            (Search::new(vec![vec![0, 3], vec![1, 4], vec![2, 5]]), ["wait".to_owned()].into());
+        for (candidate, why) in [(0, "wait"), (1, "wait"), (2, "bad"), (5, "bad")] {
+            search.rule_out(candidate, why);
+        }
+        let merges = &mut |trial: &Set| if trial.contains(&4) { Err(String::new()) } else { Ok(()) };
+        let planned = search.next(merges).unwrap();
+        assert_eq!(search.retry(&planned, &reasons), [1].into());
+        assert_eq!(search.next(merges), Some([1, 3].into()));
+        search.rule_out(1, "wait");
+        assert_eq!(search.retry(&planned, &reasons), Set::new());
     }
 
     #[test]

@@ -30,9 +30,8 @@ pub(super) struct Trials<'a> {
 #[derive(Default)]
 pub(super) struct Waits {
     found: Vec<LastingWait>,
-    /// The callees that stay in their old version for old frames, which then need no wait.
-    unredirected: BTreeSet<String>,
-    has_retried: bool,
+    /// For each retried change, the callees that stay in their old version for old frames, which then need no wait.
+    unredirected: BTreeMap<usize, BTreeSet<String>>,
 }
 
 fn reason(LastingWait { function, why, .. }: &LastingWait) -> String {
@@ -47,7 +46,7 @@ impl Trials<'_> {
         let (mut tester, mut had_transient_failure) = (Tester::default(), false);
         let (best, accepted, tests) = loop {
             let (mut best, mut accepted) = (None, BTreeSet::new());
-            while let Some(changes) = self.fixes.next_trial().or_else(|| self.retry_waiting(&accepted)) {
+            while let Some(changes) = self.next_trial(&accepted) {
                 if !changes.is_superset(&accepted) {
                     // The search has started again, with another twin.
                     (best, accepted) = (None, BTreeSet::new());
@@ -110,25 +109,30 @@ impl Trials<'_> {
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
     }
 
-    /// The first trial for the fixes that have no port without a wait. Their old frames then stay wholly in old code.
-    fn retry_waiting(&mut self, accepted: &BTreeSet<usize>) -> Option<BTreeSet<usize>> {
-        if std::mem::replace(&mut self.waits.has_retried, true) {
-            return None;
-        }
+    /// A fix that has no port without a wait is tried once more. Its old frames then stay wholly in old code.
+    fn next_trial(&mut self, accepted: &BTreeSet<usize>) -> Option<BTreeSet<usize>> {
+        let trial = self.fixes.next_trial();
+        let planned = trial.as_ref().unwrap_or(accepted);
         let is_avoidable = |wait: &&LastingWait| {
-            !wait.callees.is_empty()
-                && !accepted.iter().any(|change| self.fixes.edits(*change, &wait.callees))
+            !wait.callees.is_empty() && !planned.iter().any(|change| self.fixes.edits(*change, &wait.callees))
         };
         let avoidable: Vec<_> = self.waits.found.iter().filter(is_avoidable).collect();
-        self.fixes.retry(&avoidable.iter().copied().map(reason).collect());
-        let trial = self.fixes.next_trial()?;
-        self.waits.unredirected = avoidable.iter().flat_map(|wait| wait.callees.clone()).collect();
-        Some(trial)
+        let retried = self.fixes.retry(planned, &avoidable.iter().copied().map(reason).collect());
+        if retried.is_empty() {
+            return trial;
+        }
+        let callees: BTreeSet<_> = avoidable.iter().flat_map(|wait| wait.callees.clone()).collect();
+        self.waits.unredirected.extend(retried.into_iter().map(|change| (change, callees.clone())));
+        self.fixes.next_trial()
     }
 
     fn lasting_waits(&mut self, report: &Report, brief: &[String]) -> Vec<Complaint> {
         let lasting = || report.parked.waits.iter().filter(|wait| !brief.contains(&wait.function));
         self.waits.found.extend(lasting().cloned());
+        // Another port of two functions that change together would cost a build, and most likely have the same wait.
+        for wait in lasting().filter(|wait| wait.partners.len() > 1 && !wait.callees.is_empty()) {
+            self.fixes.rule_out(&wait.partners, &reason(wait));
+        }
         let complaint = |wait: &LastingWait| {
             let is_changed = report.changed.iter().any(|changed| changed.name == wait.function);
             let partners = wait.partners.iter().filter(|name| !is_changed && !name.is_empty());
@@ -165,7 +169,9 @@ impl Trials<'_> {
         let options = changes.iter().flat_map(|change| self.fixes.options(*change)).cloned();
         let choices = match Choices::read(&Vec::from_iter(options.collect::<BTreeSet<_>>())) {
             Ok(choices) => {
-                Choices { unredirected: self.waits.unredirected.iter().cloned().collect(), ..choices }
+                let callees = changes.iter().filter_map(|change| self.waits.unredirected.get(change));
+                let callees: BTreeSet<_> = callees.flatten().cloned().collect();
+                Choices { unredirected: callees.into_iter().collect(), ..choices }
             }
             Err(why) => return Ok(Trial::Failed(vec![Complaint::about("", why)])),
         };

@@ -61,7 +61,8 @@ pub(super) fn ports(
     let Some(before) = release.patch.checked_sub(1).map(|patch| Version { patch, ..release.clone() }) else {
         return Ok(Default::default());
     };
-    let from = if release.minor == running.minor { running } else { span.from.clone().min(before.clone()) };
+    let is_of_later_line = release.minor != running.minor;
+    let from = if is_of_later_line { span.from.clone().min(before.clone()) } else { running };
     let mut whole = Candidate::between(trees, compared, STANDARD, Some(&before), &release, &fix.packages)?;
     let narrow = narrowed(&whole, fix);
     if !whole.has_fix(fix) {
@@ -78,11 +79,42 @@ pub(super) fn ports(
         repaired.extend(single.iter().map(|port| with_repairs(port, &all)));
     }
     let root = trees.tree(STANDARD, &Versions::new())?;
+    let running = |file: &FileChange| -> Vec<_> {
+        go_files(&root.join(&file.owner.1)).flat_map(fs::read_to_string).collect()
+    };
     for file in repaired.iter_mut().chain(&mut single).flat_map(|port| &mut port.files) {
-        let texts: Vec<_> = go_files(&root.join(&file.owner.1)).flat_map(fs::read_to_string).collect();
-        file.leave_out_later_api(&texts);
+        file.leave_out_later_api(&running(file));
+    }
+    // It comes last, because the port of another fix may bring the same constants.
+    if let Some(port) = repaired.last().or(single.last()).filter(|_| is_of_later_line) {
+        let mut completed = port.clone();
+        for file in completed.files.iter_mut().filter(|file| is_go(&file.path) && file.new.is_some()) {
+            let [old, new] = file.texts();
+            let constants = later_constants([&old, &new], &running(file), &file.package());
+            file.new = Some((new + &constants).into_bytes().into());
+        }
+        single.extend(Some(completed).filter(|completed| completed != port));
     }
     Ok([repaired, single])
+}
+
+/// The declarations of the constants that a change begins to use and the `running` package lacks, with their types.
+/// The `release` has had them before the change. They have no state, so they mean the same in an older line of Go.
+fn later_constants([old, new]: [&str; 2], running: &[String], release: &[String]) -> String {
+    let [old, new] = [old, new].map(Outline::of);
+    let gained =
+        |one: &Declaration<'_>| &one.uses() - &old.get(one).map(Declaration::uses).unwrap_or_default();
+    let wanted: BTreeSet<_> = new.unlike(&old).flat_map(gained).collect();
+    let [running, release] =
+        [running, release].map(|texts| texts.iter().map(|text| Outline::of(text)).collect::<Vec<_>>());
+    let present = running.iter().flat_map(|file| &file.declarations);
+    let present = names(&present.chain(new.unlike(&old)).collect::<Vec<_>>());
+    let lacking = release.iter().flat_map(|file| &file.declarations).filter(|one| !one.is_among(&present));
+    let constants: Vec<_> =
+        lacking.clone().filter(|one| one.head.starts_with("const ") && one.is_among(&wanted)).collect();
+    let used = constants.iter().flat_map(|one| one.uses()).collect();
+    let types = lacking.filter(|one| one.head.starts_with("type ") && one.is_among(&used));
+    types.chain(constants).flat_map(|one| ["\n", one.text]).collect()
 }
 
 /// The old and the new text of each Go file that the candidate edits in a package.
@@ -237,5 +269,21 @@ impl FileChange {
         if !later.is_empty() {
             self.select(&|one| !later.contains(&one.key));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_brings_only_the_constants_that_its_change_needs() {
+        let [old, new] =
+            ["func f() { unchanged }\n", "func f() { unchanged; inner; known; own; state }\nconst own = 1\n"];
+        let group = "type kind uint8\n\nconst (\n\touter kind = iota\n\tinner\n)\n";
+        let rest = "const known = 2\nconst unchanged = 3\nvar state = 4\n";
+        let release = [new, group, rest].map(str::to_owned);
+        let found = later_constants([old, new], &["const known = 1\n".to_owned()], &release);
+        assert!(found.split_whitespace().eq(group.split_whitespace()), "{found}");
     }
 }
