@@ -23,6 +23,7 @@
 mod artifact;
 mod build_path;
 mod cargo_settings;
+mod cleanup;
 mod command;
 mod coverage;
 mod crate_hashes;
@@ -54,6 +55,7 @@ pub mod update;
 mod wrappers;
 
 pub use artifact::is_jar;
+pub use cleanup::WorkDirectory;
 pub use coverage::Coverage;
 pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};

@@ -24,6 +24,19 @@ use self::blame::Complaint;
 use self::testing::{Outcomes, Test};
 use crate::{BuildError, ModuleFix, Pair};
 
+/// The doubt about commits that leave out the changes of their release in these places, for an advisory that names no function.
+pub(crate) fn left_out(release: &str, places: Option<Vec<String>>) -> Option<String> {
+    let others = match places {
+        Some(places) if places.is_empty() => return None,
+        Some(places) => format!("{release} also changes {}", suture_text::page::listed(&places, 4)),
+        None => format!("the other changes of {release} are unknown"),
+    };
+    Some(format!(
+        "the linked commits may be only a part of the fix: {others}, the advisory names no function, \
+         and no test of the commits fails before the port and passes after it"
+    ))
+}
+
 /// What has become of one fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FixState {
@@ -83,6 +96,8 @@ pub trait Ports {
     fn retry(&mut self, _planned: &BTreeSet<usize>, _reasons: &BTreeSet<String>) -> BTreeSet<usize> {
         BTreeSet::new()
     }
+    /// Why a change may lack a part of its fix. It then goes live only if one of its tests shows the fix.
+    fn doubt(&self, change: usize) -> Option<&str>;
     /// The tests that a change adds, and then those that it alters.
     fn tests(&self, change: usize) -> Vec<Test>;
     /// Runs tests of one suite on the source with these changes. No test starts after the deadline.

@@ -7,6 +7,8 @@ use std::io;
 use std::path::Path;
 use std::time::Instant;
 
+use suture_proposal::upstream::TestOutcome;
+
 use crate::go::files::test_files;
 use crate::go::suite::Package;
 use crate::ports::testing::{self, Outcomes, not_run};
@@ -136,16 +138,22 @@ impl Builds {
             "/tmp/package",
             if package.data.is_dir() { Mount::ReadOnly(package.data.clone()) } else { Mount::Empty },
         );
-        for name in pending {
+        for &name in &pending {
             let script = format!(
                 "cd /tmp/package && /tmp/work/{PROGRAM} -test.v -test.run {}",
                 quoted(format!("^{name}$").as_ref())
             );
             let has_run = |said: &str| said.contains(&format!("--- PASS: {name} "));
-            outcomes.insert(
-                name.clone(),
-                testing::outcome(&self.watch, (&sandbox, &script), deadline, &has_run)?,
-            );
+            let (outcome, said) = testing::outcome(&self.watch, (&sandbox, &script), deadline, &has_run)?;
+            let has_begun = said.contains("=== RUN") || said.len() as u64 >= testing::OUTPUT_BYTES_MAX;
+            if outcome == TestOutcome::Failed && !has_begun {
+                // The package's startup code has failed, which may take long, and would do so for each test.
+                for name in pending {
+                    outcomes.entry(name.clone()).or_insert(TestOutcome::Failed);
+                }
+                break;
+            }
+            outcomes.insert(name.clone(), outcome);
         }
         Ok(())
     }

@@ -8,7 +8,6 @@ use suture_elf::Build;
 use suture_elf::runtime::Runtime;
 use suture_livepatch::modules::Module;
 use suture_process::TargetProcess;
-use tempfile::TempDir;
 
 use crate::audit::act::INTERRUPTED;
 use crate::engine::jvm;
@@ -20,7 +19,7 @@ pub enum Tree<'a> {
     /// The user's.
     Own(&'a Path),
     /// One that only names the modules of a Go program.
-    Derived(TempDir),
+    Derived(suture_builder::WorkDirectory),
 }
 
 impl<'a> Tree<'a> {
@@ -33,7 +32,9 @@ impl<'a> Tree<'a> {
             .map_err(|why| Failure::unexpected("no temporary directory can be made").why(&why))?;
         let written = Recipe::of(running.unwrap_or_default())
             .and_then(|recipe| recipe.as_in(command).write_tree(directory.path()));
-        written.map(|()| Self::Derived(directory)).map_err(|error| failure(&error))
+        written
+            .map(|()| Self::Derived(suture_builder::WorkDirectory::new(directory)))
+            .map_err(|error| failure(&error))
     }
 
     /// Where it lies.

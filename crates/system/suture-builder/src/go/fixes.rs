@@ -104,7 +104,10 @@ impl<'a> GoFixes<'a> {
             tracing::debug!(number, %candidate);
             // Another candidate may contain upstream's version of the fix that a recipe replaces.
             search.preferred.extend((candidate.method == Method::Recipe).then_some(number));
-            if let Some(why) = layout::obstacle(candidate, &mut trees, order.running.unwrap_or_default()) {
+            let untested = || candidate.doubt.clone().filter(|_| testing::of(number, candidate).is_empty());
+            if let Some(why) =
+                layout::obstacle(candidate, &mut trees, order.running.unwrap_or_default()).or_else(untested)
+            {
                 tracing::debug!(number, why);
                 search.reject(number, why);
             }
@@ -228,6 +231,10 @@ impl Ports for GoFixes<'_> {
 
     fn retry(&mut self, planned: &BTreeSet<usize>, reasons: &BTreeSet<String>) -> BTreeSet<usize> {
         self.search.retry(planned, reasons)
+    }
+
+    fn doubt(&self, change: usize) -> Option<&str> {
+        self.candidates[change].doubt.as_deref()
     }
 
     fn tests(&self, change: usize) -> Vec<Test> {

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use semver::Version;
 use suture_elf::runtime::GoModuleVersion;
-use suture_os::command::{Leftovers, Run};
+use suture_os::command::Run;
 
 use crate::error::{BuildError, GoError};
 use crate::interrupt::Watch;
-use crate::tree;
 use crate::wrappers::quoted;
+use crate::{cleanup, tree};
 
 /// The name of the standard library, whose versions are those of the toolchain.
 pub(crate) const STANDARD: &str = "std";
@@ -84,9 +84,8 @@ fn download(module: &str, version: &str, command: &[&str], key: &str) -> Result<
         // A pinned toolchain would refuse even to download a release for a newer Go.
         go.env("GOTOOLCHAIN", "auto").args(command).args(["-json", &name]);
     }
-    let mut run =
-        Run::start(&mut go, FETCH_TIMEOUT, Leftovers::Kill).map_err(|why| failed(&format!("`go` {why}")))?;
-    run.wait().map_err(|why| failed(&format!("`go` {why}")))?;
+    let run =
+        cleanup::download(&mut go, FETCH_TIMEOUT, || true).map_err(|why| failed(&format!("`go` {why}")))?;
     let answer: serde_json::Value = serde_json::from_slice(&run.stdout.bytes()).unwrap_or_default();
     let path = match [key, "GOROOT", "GOVERSION", "Error"].map(|key| answer[key].as_str()) {
         [Some(path), ..] => PathBuf::from(path),
@@ -127,7 +126,7 @@ pub(super) fn previous(module: &str, version: &Version) -> Result<Option<Version
     let name = format!("{module}@v{version}");
     let mut go = crate::sandbox::downloader("go");
     go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off"), ("GOFLAGS", download_flags())]);
-    let run = Run::start(go.args(["list", "-m", "-versions", "--", &name]), FETCH_TIMEOUT, Leftovers::Kill);
+    let run = cleanup::download(go.args(["list", "-m", "-versions", "--", &name]), FETCH_TIMEOUT, || true);
     let run =
         run.and_then(Run::succeed).map_err(|why| GoError::NoModule { name, said: format!("`go` {why}") })?;
     let listed = run.stdout.text();

@@ -142,24 +142,29 @@ impl<'a> Port<'a> {
 
     /// Nobody has reviewed these commits, so the `fixed` release must contain the code of each.
     /// Where it has edited the lines beside that code, its version of the file is taken.
-    /// Commits with one subject are the forms of one change for several branches, and one of them is enough.
+    /// A commit of another release may be the same change for another branch, so it is left out if it doesn't fit.
     pub(crate) fn of_commits(
         mut self,
         links: &[FixLink],
         fixed: &str,
         git: &mut Repositories,
     ) -> Result<Backport, BuildError> {
-        let mut subjects = BTreeMap::<_, Result<(), BuildError>>::new();
-        for commit in &git.resolve(links, fixed)? {
+        let [inside, outside] = git.resolve(links, fixed)?;
+        let origin = "the commit that its advisory links to".to_owned();
+        let mut outcome = Err(PortError::Unreleased { origin, version: fixed.to_owned() }.into());
+        for commit in inside.iter().chain(&outside) {
             let fetched = git.fetch(commit)?;
-            let (tests, subject) = (fetched.tests(&[&self.running]), fetched.subject);
-            let result = self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed);
-            self.tests.extend(tests.into_iter().filter(|_| result.is_ok()));
-            if subjects.get(&subject).is_none_or(Result::is_err) {
-                subjects.insert(subject, result);
+            let tests = fetched.tests(&[&self.running]);
+            match self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed) {
+                Err(error) if inside.contains(commit) => return Err(error),
+                Err(error) => outcome = outcome.or(Err(error)),
+                Ok(()) => {
+                    self.tests.extend(tests);
+                    outcome = Ok(());
+                }
             }
         }
-        subjects.into_values().collect::<Result<(), _>>().map(|()| self.finish())
+        outcome.map(|()| self.finish())
     }
 
     pub(crate) fn of_releases(mut self, releases: &Releases) -> Result<Backport, BuildError> {

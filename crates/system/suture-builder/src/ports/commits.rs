@@ -13,6 +13,8 @@ use crate::error::PortError;
 
 /// A larger commit is a release rather than a fix.
 const FILES_MAX: usize = 500;
+/// The most that the changed code of a commit may have, and also its directories of Java tests.
+const BYTES_MAX: u64 = 64 << 20;
 /// The directories with tests and documents.
 const ASIDE: [&str; 8] =
     ["test", "tests", "testdata", "doc", "docs", "release-notes", ".changelog", ".github"];
@@ -22,8 +24,7 @@ const JAVA_TESTS: &str = "src/test";
 
 /// One commit.
 pub(crate) struct Fetched {
-    pub(super) subject: String,
-    /// Its changes against its first parent.
+    /// Its changes against its first parent, without documents and the data of tests.
     pub(super) changes: Changes,
     /// A zip archive of the directories in which it changes Java tests, for their helpers and resources.
     test_directories: Option<Rc<[u8]>>,
@@ -59,6 +60,7 @@ pub(crate) fn java_tests(file: &Path) -> Option<&Path> {
 pub(crate) struct Repositories {
     unreachable: BTreeMap<String, String>,
     histories: BTreeMap<(String, String), History>,
+    released: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Repositories {
@@ -66,30 +68,57 @@ impl Repositories {
         self.reach(&commit.repository, commit, || fetch(commit))
     }
 
-    /// The commits of these links, each once. Those of a review are looked for in the history of the `fixed` release.
-    pub(super) fn resolve(&mut self, links: &[FixLink], fixed: &str) -> Result<Vec<Commit>, PortError> {
-        let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+    /// The commits of these links that are in the history of the `fixed` release, and those that only other releases have.
+    /// Anybody can make a commit that has an address in a project's repository, so all others are left out.
+    pub(super) fn resolve(&mut self, links: &[FixLink], fixed: &str) -> Result<[Vec<Commit>; 2], PortError> {
+        let ([mut inside, mut outside], mut seen) = ([Vec::new(), Vec::new()], BTreeSet::new());
         for link in links {
             match link {
-                FixLink::Commit(commit) => all.push(commit.clone()),
-                FixLink::Review(review) => all.extend(self.merging(review, fixed)?),
+                FixLink::Review(review) => inside.extend(self.merging(review, fixed)?),
+                // A pseudo-version of Go ends with its commit.
+                FixLink::Commit(commit) if fixed.ends_with(&commit.hash[..12]) => inside.push(commit.clone()),
+                FixLink::Commit(commit) => {
+                    let history = self.history(&commit.repository, commit, fixed)?;
+                    if history.iter().any(|(hash, _)| *hash == commit.hash) {
+                        inside.push(commit.clone());
+                    } else if self.is_released(commit)? {
+                        outside.push(commit.clone());
+                    }
+                }
             }
         }
-        all.retain(|commit| seen.insert(commit.hash.clone()));
-        Ok(all)
+        for commits in [&mut inside, &mut outside] {
+            commits.retain(|commit| seen.insert(commit.hash.clone()));
+        }
+        Ok([inside, outside])
+    }
+
+    fn history(&mut self, repository: &str, link: &dyn ToString, fixed: &str) -> Result<&History, PortError> {
+        let key = (repository.to_owned(), fixed.to_owned());
+        if !self.histories.contains_key(&key) {
+            let history =
+                self.reach(repository, link, || Git::new(repository)?.history(repository, fixed))?;
+            self.histories.insert(key.clone(), history);
+        }
+        Ok(&self.histories[&key])
+    }
+
+    fn is_released(&mut self, commit @ Commit { repository, hash, .. }: &Commit) -> Result<bool, PortError> {
+        if !self.released.contains_key(repository) {
+            let released = self.reach(repository, commit, || Git::new(repository)?.released(repository))?;
+            self.released.insert(repository.clone(), released);
+        }
+        Ok(self.released[repository].contains(hash))
     }
 
     fn merging(&mut self, review: &Review, fixed: &str) -> Result<Vec<Commit>, PortError> {
-        let key = (review.repository(), fixed.to_owned());
-        if !self.histories.contains_key(&key) {
-            let history = self.reach(&key.0, review, || Git::new(&key.0)?.history(&key.0, fixed))?;
-            self.histories.insert(key.clone(), history);
-        }
-        let merging = self.histories[&key].iter().filter(|(_, message)| review.is_merged_by(message));
+        let repository = review.repository();
+        let history = self.history(&repository, review, fixed)?;
+        let merging = history.iter().filter(|(_, message)| review.is_merged_by(message));
         let found: Vec<_> =
-            merging.flat_map(|(hash, _)| Commit::try_from(format!("{}/commit/{hash}", key.0))).collect();
+            merging.flat_map(|(hash, _)| Commit::try_from(format!("{repository}/commit/{hash}"))).collect();
         if found.is_empty() {
-            return Err(PortError::Unreleased { origin: review.to_string(), version: key.1 });
+            return Err(PortError::Unreleased { origin: review.to_string(), version: fixed.to_owned() });
         }
         Ok(found)
     }
@@ -113,30 +142,36 @@ fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
     let git = Git::new(repository)?;
     git.run(&["fetch", "--quiet", "--no-tags", "--depth=2", "--", repository, hash])?;
     let listed = git.text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
-    let mut changes = Changes::new();
+    let (mut changes, mut bytes) = (Changes::new(), 0);
+    let mut read = |blob: &str| {
+        bytes += git.text(&["cat-file", "-s", blob])?.trim().parse().unwrap_or(BYTES_MAX);
+        if bytes > BYTES_MAX {
+            return Err(format!("it changes more than {} MiB of code", BYTES_MAX >> 20));
+        }
+        git.run(&["cat-file", "blob", blob]).map(Into::into)
+    };
     // Each entry is `:MODE MODE OLD NEW STATUS`, and then a path.
     for [entry, path] in listed.split('\0').collect::<Vec<_>>().as_chunks().0 {
         if changes.len() == FILES_MAX {
             return Err(format!("it changes more than {FILES_MAX} files"));
+        } else if is_code(path.as_ref()) || !is_aside(path.as_ref()) {
+            let [old, new] = [2, 3].map(|at| {
+                let blob = entry.split(' ').nth(at).filter(|blob| blob.contains(|digit| digit != '0'));
+                blob.map(&mut read).transpose()
+            });
+            changes.insert(path.into(), [old?, new?]);
         }
-        let [old, new] = [2, 3].map(|at| {
-            let blob = entry.split(' ').nth(at).filter(|blob| blob.contains(|digit| digit != '0'));
-            blob.map(|blob| git.run(&["cat-file", "blob", blob]).map(Into::into)).transpose()
-        });
-        changes.insert(path.into(), [old?, new?]);
     }
     let tests: BTreeSet<_> = changes.keys().filter_map(|file| java_tests(file)?.to_str()).collect();
     let archive = git.path().join("tests.zip");
     let output = format!("--output={}", archive.display());
     let arguments = ["--literal-pathspecs", "archive", "--format=zip", &output, hash, "--"];
     // Without the archive, only tests that need no helper compile.
-    let is_archived =
-        !tests.is_empty() && git.run(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok();
-    Ok(Fetched {
-        subject: git.text(&["rev-list", "--max-count=1", "--format=%s", hash])?.lines().skip(1).collect(),
-        changes,
-        test_directories: std::fs::read(archive).ok().filter(|_| is_archived).map(Into::into),
-    })
+    let is_archived = !tests.is_empty()
+        && git.run(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok()
+        && archive.metadata().is_ok_and(|file| file.len() <= BYTES_MAX);
+    let test_directories = is_archived.then(|| std::fs::read(archive).ok()).flatten().map(Into::into);
+    Ok(Fetched { changes, test_directories })
 }
 
 /// The changes of these files of a component, which may lie in any directory of its repository.
@@ -164,8 +199,7 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
     for (path, sides) in changes {
         let inner = root.as_ref().and_then(|root| path.strip_prefix(root).ok());
         let is_published = inner.is_some_and(has);
-        let is_code = path.extension().is_some_and(|end| end == "go" || end == "java");
-        if is_test(&path) || is_aside(&path) && !(is_code && is_published) {
+        if is_test(&path) || is_aside(&path) && !(is_code(&path) && is_published) {
             continue;
         }
         // Requirements are not ported, and a missing file may belong to a nested module.
@@ -183,6 +217,10 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
 
 pub(super) fn is_test(path: &Path) -> bool {
     path.to_string_lossy().ends_with("_test.go")
+}
+
+fn is_code(path: &Path) -> bool {
+    path.extension().is_some_and(|end| end == "go" || end == "java")
 }
 
 fn is_aside(path: &Path) -> bool {

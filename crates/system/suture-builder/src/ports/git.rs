@@ -2,15 +2,20 @@
 //!
 //! An advisory can link to any host. That host gets only HTTPS requests, and only the logins that are meant for it.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use suture_os::command::{Leftovers, succeed};
-use tempfile::TempDir;
+use suture_os::command::Run;
+
+use crate::cleanup::{WorkDirectory, download};
 
 const TIMEOUT: Duration = Duration::from_mins(10);
+/// A host that is silent for a minute is given up.
+const STALL: [&str; 2] = ["http.lowSpeedLimit=1", "http.lowSpeedTime=60"];
+const DOWNLOAD_BYTES_MAX: u64 = 1 << 30;
 /// A security fix is seldom merged long before its release.
 const HISTORY_DEPTH: &str = "--depth=300";
 
@@ -26,7 +31,7 @@ pub(super) type History = Vec<(String, String)>;
 
 /// A temporary bare repository that fetches from one address.
 pub(super) struct Git {
-    directory: TempDir,
+    directory: WorkDirectory,
     /// The options that all commands get.
     options: Vec<String>,
     variables: Vec<(&'static str, String)>,
@@ -35,7 +40,11 @@ pub(super) struct Git {
 impl Git {
     pub(super) fn new(repository: &str) -> Result<Self, String> {
         let directory = suture_os::files::private_directory().map_err(|error| error.to_string())?;
-        let mut git = Self { directory, options: Vec::new(), variables: Vec::new() };
+        let mut git =
+            Self { directory: WorkDirectory::new(directory), options: Vec::new(), variables: Vec::new() };
+        for setting in STALL {
+            git.set(setting.to_owned());
+        }
         git.run(&["init", "--quiet", "--bare", "--template="])?;
         // The user has chosen a mirror, with its protocol.
         let address = git.text(&["ls-remote", "--get-url", "--", repository])?;
@@ -99,12 +108,29 @@ impl Git {
             git.env_remove(variable);
         }
         git.envs(self.variables.iter().cloned()).args(&self.options);
-        let run = succeed(git.args(arguments), TIMEOUT, Leftovers::Kill);
-        run.map(|run| run.stdout.bytes()).map_err(|why| format!("`git` {why}"))
+        let run = download(git.args(arguments), TIMEOUT, || self.fits());
+        if !self.fits() {
+            return Err(format!("its repository sends more than {} MiB", DOWNLOAD_BYTES_MAX >> 20));
+        }
+        run.and_then(Run::succeed).map(|run| run.stdout.bytes()).map_err(|why| format!("`git` {why}"))
+    }
+
+    fn fits(&self) -> bool {
+        let files =
+            walkdir::WalkDir::new(self.path()).into_iter().flatten().flat_map(|entry| entry.metadata());
+        files.map(|file| file.len()).sum::<u64>() <= DOWNLOAD_BYTES_MAX
     }
 
     pub(super) fn text(&self, arguments: &[&str]) -> Result<String, String> {
         self.run(arguments).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    /// The hashes of the ancestors of all tags that have a version in their name.
+    pub(super) fn released(&self, repository: &str) -> Result<BTreeSet<String>, String> {
+        let tags = "refs/tags/*:refs/tags/*";
+        self.run(&["fetch", "--quiet", "--no-tags", "--filter=tree:0", "--", repository, tags])?;
+        let listed = self.text(&["rev-list", "--ignore-missing", "--tags=*[0-9][._][0-9]*"])?;
+        Ok(listed.lines().map(str::to_owned).collect())
     }
 
     /// The last commits before a release. It is empty if no tag ends with that version.

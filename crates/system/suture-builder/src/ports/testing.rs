@@ -23,7 +23,7 @@ const TEST_TIME: Duration = Duration::from_secs(30);
 const SUITE_TIME: Duration = Duration::from_mins(3);
 /// No suite of a file starts after this time.
 const TOTAL_TIME: Duration = Duration::from_mins(5);
-const OUTPUT_BYTES_MAX: u64 = 1 << 20;
+pub(crate) const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const NO_TIME: &str = "the time for tests was used up";
 
 /// A test that comes with a change.
@@ -94,7 +94,16 @@ impl Tester {
                 results.entry(test.change).or_default().push(result);
             }
         }
-        Ok(Some(results))
+        let is_confirmed =
+            |change| results.get(change).is_some_and(|all| all.iter().any(UpstreamTest::is_evidence));
+        let mut outcome = Some(());
+        for change in accepted.iter().filter(|change| !is_confirmed(*change)) {
+            if let Some(why) = ports.doubt(*change).map(str::to_owned) {
+                ports.reject(*change, why);
+                outcome = None;
+            }
+        }
+        Ok(outcome.map(|()| results))
     }
 }
 
@@ -142,24 +151,29 @@ pub(crate) fn provide(sandbox: &mut Sandbox, work: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Runs one test. `has_run` tells from the output of a success that the test was not skipped.
+/// Runs one test, and returns its outcome and its output. `has_run` tells from the output of a success that the test was not skipped.
 pub(crate) fn outcome(
     watch: &Watch,
     (sandbox, script): (&Sandbox, &str),
     deadline: Instant,
     has_run: &dyn Fn(&str) -> bool,
-) -> io::Result<TestOutcome> {
+) -> io::Result<(TestOutcome, String)> {
     if Instant::now() >= deadline {
-        return Ok(not_run(NO_TIME));
+        return Ok((not_run(NO_TIME), String::new()));
     }
     // The limit, in blocks of 512 bytes, keeps a loop that prints from filling the disk.
     let attempt = || output(watch, sandbox, &format!("ulimit -f 524288\n{script}"), TEST_TIME);
-    Ok(match attempt()? {
-        (Some(true), said) if has_run(&said) => TestOutcome::Passed,
-        (Some(true), _) => not_run("it was skipped"),
+    let (has_passed, said) = attempt()?;
+    let outcome = match has_passed {
+        Some(true) if has_run(&said) => TestOutcome::Passed,
+        Some(true) => not_run("it was skipped"),
         _ if attempt()?.0 == Some(true) => not_run("it fails only at times"),
-        _ => TestOutcome::Failed,
-    })
+        _ => {
+            tracing::debug!(script, said = format!("{said:.2000}"));
+            TestOutcome::Failed
+        }
+    };
+    Ok((outcome, said))
 }
 
 /// Runs a compiler of tests. The inner error is its output.

@@ -42,12 +42,12 @@ git -C upstream tag v1.0.1
 git -C upstream config uploadpack.allowFilter true
 git config --system "url.file://$WORK/upstream.insteadOf" https://github.com/example/answer
 about 1 '["word"]'
-about 2 '["Text"]' "$(announced GHSA-2222-2222-2222)"
+about 2 '["word"]' "$(announced GHSA-2222-2222-2222)"
 about 3 '["Text"]' "$(announced GHSA-3333-3333-3333)"
 about 4 '["Text"]'
 about 5 '["Text", "Absent"]' '.references = [{type: "FIX", url: "https://github.com/example/answer/pull/5"}]'
 start goserver
 
 exits 3 suture fix goserver --yes --probation 1s --json
-states patched patched open open not-affected
+states patched patched open open open
 answers new

@@ -7,7 +7,10 @@ code() {
   cat << END
 package answer
 
-type counts struct{ ${4:-} calls int }
+type counts struct {
+	${4:-}
+	calls int
+}
 
 var total, kept = new(counts), ""
 
@@ -33,13 +36,14 @@ END
 code old old old | go_module example.org/answer v1.0.0
 # The program records neither of these values.
 go_daemon -trimpath -ldflags "-s -w -X 'example.org/answer.gap= ' -X example.org/answer.Version=1.0.0"
-code new new new 'resets int;' | go_module example.org/answer v1.0.1
+code new new new 'resets int' | go_module example.org/answer v1.0.1
 code old old old | commit answer/source.go
 code new old old | commit answer/source.go 'Fix the first answer (#7)'
 git -C upstream tag v1.0.1
 git -C upstream config uploadpack.allowFilter true
 git config --system "url.file://$WORK/upstream.insteadOf" https://github.com/example/answer
-EDIT='.references = [{type: "FIX", url: "https://github.com/example/answer/pull/7"}]' advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
+EDIT='.references = [{type: "FIX", url: "https://github.com/example/answer/pull/7"}] |
+  .affected[0].ecosystem_specific.imports = [{path: "example.org/answer", symbols: ["first"]}]' advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
 # No release has this commit.
 code new odd old | commit answer/source.go
 linked_advisory CVE-2099-0002 Go example.org/answer 0 1.0.1
@@ -55,10 +59,10 @@ mkdir -p "$RECIPES"
 cp /var/cache/suture/drafts/cve-2099-0002* "$RECIPES/second.toml"
 exits 3 suture fix goserver --dry-run --json
 json '.unchecked | tostring | contains("it is a draft") and contains("resets")'
-sed -i '/^missing/d; s/""/"A test."/; s/source.go/&:11/; s/$/\r/' "$RECIPES/second.toml"
+sed -i '/^missing/d; s/""/"A test."/; s/source.go/&:14/; s/$/\r/' "$RECIPES/second.toml"
 recipe CVE-2099-0003 example.org/answer 1.0.0 << 'END'
 hook = "reload"
-take = [{ releases = "1.0.0..1.0.1", files = ["source.go:14"] }]
+take = [{ releases = "1.0.0..1.0.1", files = ["source.go:17"] }]
 edit = [{ file = "source.go", after = 'func reload() error { kept = "new"; return nil }' }]
 END
 recipe CVE-2099-0004 example.org/answer 1.0.0..1.0.1 <<< 'not_affected = "It needs a setting of a later version."'

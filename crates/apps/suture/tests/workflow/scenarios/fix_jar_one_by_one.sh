@@ -31,6 +31,7 @@ echo 'public class AnswerTest {
   public void first() { Helper.expect(Answer.first()); }
 }' > upstream/src/test/java/AnswerTest.java
 code new old old | commit src/main/java/Answer.java
+git -C upstream tag answer-1.0.1
 linked_advisory CVE-2099-0001 Maven org.example:answer 0 1.0.1
 advisory CVE-2099-0002 Maven org.example:answer 0 1.0.2
 for id in 3 4; do advisory CVE-2099-000$id Maven org.example:answer 0 1.0.1; done

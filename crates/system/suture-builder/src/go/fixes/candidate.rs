@@ -1,5 +1,6 @@
 //! The source changes that each contain the whole fix of a vulnerability.
 
+mod links;
 mod narrowing;
 mod sharing;
 mod standard;
@@ -61,6 +62,8 @@ pub(super) struct Candidate {
     pub(super) has_commits: bool,
     /// Whether it has code from later releases than that of its fix.
     pub(super) has_repairs: bool,
+    /// Why it may lack a part of the fix after all.
+    pub(super) doubt: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -124,7 +127,7 @@ impl Candidate {
         let (picked, mut all) = (picked.unwrap_or_default(), Vec::new());
         if let Some(span) = &Span::of(fix, fixes).filter(|_| module == STANDARD) {
             let newest = Self::upgrade(trees, compared, module, &span.to.to_string(), &fix.packages);
-            all.extend([Ok(picked), newest]);
+            all.push(newest);
             match standard::ports(trees, compared, fix, span) {
                 Ok(ports) => {
                     let [repaired, single] = ports.map(|ports| ports.into_iter().map(|port| Ok(Some(port))));
@@ -142,7 +145,13 @@ impl Candidate {
                 ports.reverse();
             }
             let smallest = ports.iter().flatten().flatten().next();
-            all.push(Ok(picked.or_else(|| smallest?.announced(trees, fix, git))));
+            let mut linked = picked.or_else(|| smallest?.announced(trees, fix, git));
+            if fix.functions.is_empty() {
+                linked = linked.map(|linked| linked.compared_with(smallest));
+            } else if let Some(commits) = linked.take() {
+                all.extend(commits.as_released(trees, compared, fix));
+            }
+            all.push(Ok(linked.take_if(|linked| linked.doubt.is_none())));
             let reached = smallest.map_or(Ok(None), |port| port.reached(trees, fix));
             let own =
                 reached.iter().flatten().next().or(smallest).and_then(|port| port.without(&others, fix));
@@ -150,6 +159,7 @@ impl Candidate {
             if !fix.packages.is_empty() {
                 all.push(Self::upgrade(trees, compared, module, &fix.version, &BTreeSet::new()));
             }
+            all.push(Ok(linked));
         }
         *lacks_source |= all.iter().any(is_missing);
         let why = all.iter().find_map(|result| result.as_ref().err()).map(ToString::to_string);
@@ -216,6 +226,7 @@ impl Candidate {
             test_tree: tree,
             has_commits: fix.recipe.is_none() || takes().any(|take| take.commit.is_some()),
             has_repairs: false,
+            doubt: None,
         }))
     }
 
@@ -305,6 +316,7 @@ impl Candidate {
             test_tree,
             has_commits: false,
             has_repairs: false,
+            doubt: None,
         })
     }
 

@@ -33,7 +33,7 @@ fn directory(file: &TestFile) -> &Path {
     file.path.parent().unwrap_or(Path::new(""))
 }
 
-fn import(module: &str, directory: &Path) -> String {
+pub(super) fn import(module: &str, directory: &Path) -> String {
     let path = Path::new(if module == STANDARD { "" } else { module }).join(directory);
     path.to_string_lossy().trim_end_matches('/').to_owned()
 }

@@ -8,7 +8,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
-use suture_os::command::{Leftovers, Run};
 
 use crate::go::modules::{download_flags, is_path};
 
@@ -37,9 +36,8 @@ fn go(variables: &[(&str, &str)], arguments: &[&str]) -> Option<Vec<u8>> {
         ("GOFLAGS", download_flags()),
         ("GOTOOLCHAIN", "auto"),
     ]);
-    let mut run =
-        Run::start(go.envs(variables.iter().copied()).args(arguments), TIMEOUT, Leftovers::Kill).ok()?;
-    run.wait().ok().map(|_| run.stdout.bytes())
+    let run = crate::cleanup::download(go.envs(variables.iter().copied()).args(arguments), TIMEOUT, || true);
+    run.ok().map(|run| run.stdout.bytes())
 }
 
 impl Proxy {

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, Take};
-use suture_classes::graft::changed_sources;
+use suture_classes::graft::{changed_behaviour, changed_sources};
 use suture_classes::jar::Jar;
 use suture_delta::report::Report;
 use suture_text::page::counted;
@@ -22,7 +22,7 @@ use crate::ports::commits::Repositories;
 use crate::ports::search::Search;
 use crate::ports::testing::{Outcomes, Test};
 use crate::ports::text::Merges;
-use crate::ports::{FixState, Ports, Trial};
+use crate::ports::{FixState, Ports, Trial, left_out};
 use crate::{ModuleFix, Pair};
 
 /// A change of the running source that contains a whole fix.
@@ -31,6 +31,17 @@ struct Candidate {
     changes: Changes,
     options: Vec<String>,
     tests: Vec<TestFile>,
+    /// Why it may lack a part of the fix after all.
+    doubt: Option<String>,
+}
+
+/// What is known about the changes of one release, even if they can't be ported.
+#[derive(Default)]
+struct Known {
+    /// The start of a recipe.
+    draft: Option<Take>,
+    /// The files in which it changes methods.
+    behaviour: Option<Changes>,
 }
 
 /// Why a source gave no candidate.
@@ -64,27 +75,36 @@ impl JarFixes {
         let mut releases = BTreeMap::new();
         for fix in fixes {
             let (mut results, mut draft) = (Vec::new(), None);
+            let candidate = |doubt| {
+                move |Backport { changes, tests }| Candidate { changes, options: fix.options(), tests, doubt }
+            };
             if let Some(recipe) = &fix.recipe {
-                results.push(tolerated(Port::new(sources)?.of_recipe(recipe, &mut git))?);
+                results
+                    .push(tolerated(Port::new(sources)?.of_recipe(recipe, &mut git))?.map(candidate(None)));
             } else if let Some(release) = &fix.release {
-                if !fix.commits.is_empty() {
-                    results.push(tolerated(Port::new(sources)?.of_commits(&fix.commits, release, &mut git))?);
-                }
                 if !releases.contains_key(release) {
                     on_step(&format!("fetching the sources of {release}"));
-                    let result = tolerated(backport(sources, release, &mut draft))?;
-                    releases.insert(release, (result, draft.take()));
+                    let mut known = Known::default();
+                    releases.insert(release, (tolerated(backport(sources, release, &mut known))?, known));
                 }
-                results.push(releases[release].0.clone());
-                draft.clone_from(&releases[release].1);
+                let (whole, known) = &releases[release];
+                results.push(whole.clone().map(candidate(None)));
+                draft.clone_from(&known.draft);
+                if !fix.commits.is_empty() {
+                    let linked = tolerated(Port::new(sources)?.of_commits(&fix.commits, release, &mut git))?;
+                    let lacking = linked.as_ref().ok().zip(known.behaviour.as_ref());
+                    let lacking = lacking.map(|(port, all)| lacking_files(&port.changes, all));
+                    let doubt = linked.is_ok().then(|| left_out(release, lacking)).flatten();
+                    results.insert(usize::from(doubt.is_some()), linked.map(candidate(doubt)));
+                }
             }
             notes.push((results.iter().filter_map(|result| result.clone().err()).collect(), draft));
-            let found = results.into_iter().flatten().filter(|port| !port.changes.is_empty());
-            let candidate =
-                |Backport { changes, tests }| Candidate { changes, options: fix.options(), tests };
-            options.push(found.map(candidate).collect());
+            options.push(results.into_iter().flatten().filter(|port| !port.changes.is_empty()).collect());
         }
-        let (search, candidates) = Search::among(&options);
+        let (mut search, candidates) = Search::among(&options);
+        for (number, Candidate { doubt, tests, .. }) in candidates.iter().enumerate() {
+            doubt.iter().filter(|_| tests.is_empty()).for_each(|why| search.rule_out(number, why));
+        }
         Ok(Self { rebuilder, merges: Merges::default(), candidates, notes, search })
     }
 
@@ -103,13 +123,23 @@ fn tolerated<T>(result: Result<T, BuildError>) -> Result<Result<T, Missing>, Bui
     }
 }
 
+/// The files of these changes of a release that a port doesn't have in full.
+fn lacking_files(port: &Changes, release: &Changes) -> Vec<String> {
+    let is_in_port = |file: &PathBuf, [old, new]: &[_; 2]| {
+        port.get(file).is_some_and(|[_, ours]| {
+            Merges::default().merge([ours, old, new]).is_ok_and(|merged| merged.as_ref() == Some(ours))
+        })
+    };
+    let lacking = release.iter().filter(|(file, sides)| !is_in_port(file, sides));
+    lacking.map(|(file, _)| file.display().to_string()).collect()
+}
+
 /// All that one release has changed, if its sources show all of that.
-fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> Result<Backport, BuildError> {
+fn backport(sources: &mut Sources, release: &str, known: &mut Known) -> Result<Backport, BuildError> {
     let Some(releases) = sources.previous(release)?.and_then(|before| Releases::new(&before, release)) else {
         return Ok(Backport::default());
     };
-    *draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
-    let changes = Port::new(sources)?.of_releases(&releases)?;
+    known.draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
     let before = Release::Maven(sources.running.in_version(&releases.from)?, None);
     let jars = before.fetch(release, Origins::default(), &mut |_| ())?;
     let [old, new] = [&jars.pair.old, &jars.pair.new].map(|jar| {
@@ -120,7 +150,13 @@ fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> R
     let is_hidden = |file: &String| {
         !suture_advisory::recipe::is_inner_path(file) || differing(&trees, [file.into()]).is_empty()
     };
-    let hidden = changed_sources([&old?, &new?]).into_iter().find(is_hidden);
+    let (old, new) = (old?, new?);
+    let behaviour = changed_behaviour([&old, &new]);
+    if !behaviour.iter().any(is_hidden) {
+        known.behaviour = Some(differing(&trees, behaviour.into_iter().map(PathBuf::from)));
+    }
+    let changes = Port::new(sources)?.of_releases(&releases)?;
+    let hidden = changed_sources([&old, &new]).into_iter().find(is_hidden);
     match hidden.map_or_else(|| jars.raised_dependencies(), |file| Ok(vec![file]))?.pop() {
         Some(file) => Err(PortError::Outside { file }.into()),
         None => Ok(changes),
@@ -202,6 +238,10 @@ impl Ports for JarFixes {
             ),
         };
         self.notes.iter().enumerate().map(state).collect()
+    }
+
+    fn doubt(&self, change: usize) -> Option<&str> {
+        self.candidates[change].doubt.as_deref()
     }
 
     fn tests(&self, change: usize) -> Vec<Test> {

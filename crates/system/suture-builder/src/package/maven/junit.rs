@@ -110,7 +110,7 @@ pub(super) fn run(
                     quoted(format!(".*#{name}").as_ref())
                 );
                 let has_run = |said: &str| said.contains(" tests successful") && !said.contains(" 0 tests successful");
-                Ok(((*name).to_owned(), testing::outcome(watch, (&sandbox, &script), deadline, &has_run)?))
+                Ok(((*name).to_owned(), testing::outcome(watch, (&sandbox, &script), deadline, &has_run)?.0))
             };
             names.iter().map(outcome).collect::<io::Result<Outcomes>>().map_err(failed())
         })?);

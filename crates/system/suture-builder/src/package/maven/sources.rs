@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use suture_advisory::recipe::{Releases, is_inner_path};
 use suture_classes::jar::{Jar, is_description};
-use tempfile::TempDir;
 
 use super::{Coordinates, copy_dependencies, maven, write_project};
+use crate::WorkDirectory;
 use crate::error::BuildError;
 use crate::package::watched;
 use crate::ports::changes::{Changes, Upstream, differing};
@@ -17,7 +17,7 @@ const EFFECTIVE_POM: &str = "org.apache.maven.plugins:maven-help-plugin:3.5.2:ef
 
 pub(super) struct Sources {
     pub(super) running: Coordinates,
-    directory: TempDir,
+    directory: WorkDirectory,
     /// The version that each version or range has led to, or what Maven has said.
     resolved: BTreeMap<String, Result<String, String>>,
 }
@@ -39,7 +39,11 @@ pub(super) fn write(file: &Path, content: &[u8]) -> std::io::Result<()> {
 
 impl Sources {
     pub(super) fn new(running: Coordinates) -> Result<Self, BuildError> {
-        Ok(Self { running, directory: tempfile::tempdir().map_err(failed())?, resolved: BTreeMap::new() })
+        Ok(Self {
+            running,
+            directory: WorkDirectory::new(tempfile::tempdir().map_err(failed())?),
+            resolved: BTreeMap::new(),
+        })
     }
 
     /// The release before this one, if both are of one line. Otherwise it need not be an ancestor.

@@ -68,7 +68,7 @@ fn references(one: &Declaration<'_>) -> BTreeSet<String> {
 }
 
 /// The new fields of a struct, if they are unexported and nothing else of it changes.
-fn added_fields(before: &Declaration<'_>, after: &Declaration<'_>) -> Option<BTreeSet<String>> {
+pub(super) fn added_fields(before: &Declaration<'_>, after: &Declaration<'_>) -> Option<BTreeSet<String>> {
     let [old, new] = [before, after].map(|side| {
         let lines = side.text.lines().filter_map(|line| line.split("//").next());
         let lines = lines.map(|line| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>());

@@ -118,7 +118,7 @@ fn later_constants([old, new]: [&str; 2], running: &[String], release: &[String]
 }
 
 /// The old and the new text of each Go file that the candidate edits in a package.
-fn texts(port: &Candidate, owner: &ModulePath) -> Vec<[String; 2]> {
+pub(super) fn texts(port: &Candidate, owner: &ModulePath) -> Vec<[String; 2]> {
     port.files
         .iter()
         .filter(|file| file.owner == *owner && is_go(&file.path))
@@ -131,11 +131,11 @@ pub(super) fn outlines(texts: &[[String; 2]]) -> Vec<[Outline<'_>; 2]> {
 }
 
 /// Both versions of each changed declaration.
-fn changed<'o, 'a>(files: &'o [[Outline<'a>; 2]]) -> Vec<&'o Declaration<'a>> {
+pub(super) fn changed<'o, 'a>(files: &'o [[Outline<'a>; 2]]) -> Vec<&'o Declaration<'a>> {
     files.iter().flat_map(|[old, new]| old.unlike(new).chain(new.unlike(old))).collect()
 }
 
-fn names(declarations: &[&Declaration<'_>]) -> BTreeSet<String> {
+pub(super) fn names(declarations: &[&Declaration<'_>]) -> BTreeSet<String> {
     declarations.iter().flat_map(|one| &one.names).map(|name| (*name).to_owned()).collect()
 }
 
@@ -205,7 +205,7 @@ fn with_repairs(port: &Candidate, all: &Candidate) -> Candidate {
 
 impl Candidate {
     /// Keeps only the declarations with these names of the changes in a package, and the files that aren't Go.
-    fn keep(&mut self, owner: &ModulePath, names: &BTreeSet<String>) {
+    pub(super) fn keep(&mut self, owner: &ModulePath, names: &BTreeSet<String>) {
         self.files.retain_mut(|file| {
             if file.owner != *owner || !is_go(&file.path) {
                 return true;
