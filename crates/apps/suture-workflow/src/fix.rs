@@ -3,7 +3,6 @@
 mod audience;
 pub(crate) mod installed;
 pub(crate) mod keeper;
-mod proofs;
 mod restart;
 mod selection;
 
@@ -27,14 +26,13 @@ use suture_trust::Probed;
 pub use self::installed::undo as undo_restarts;
 use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
-use self::proofs::Proofs;
 pub use self::restart::{Restart, RestartState};
 use self::selection::{Scope, await_start, unknown};
 use crate::Voice;
 use crate::machine::{daemons, footprint, require_root};
 use crate::patches::make::{Maker, obstacle};
-pub use crate::patches::refusals::Reasons;
-use crate::patches::refusals::Refusals;
+pub use crate::patches::records::Reasons;
+use crate::patches::records::{self, Records};
 use crate::patches::{Supply, rehearse};
 use crate::prerequisites::{MissingTools, unsupported_go};
 pub use crate::recipes::UsedRecipe;
@@ -113,11 +111,11 @@ pub struct Finding {
     /// The recipes for its vulnerabilities.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub recipes: BTreeMap<String, UsedRecipe>,
-    /// Upstream's tests of the fixes that were ported just now.
+    /// Upstream's tests of the fixes in its patch.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tests: UpstreamTests,
     #[serde(skip)]
-    refusals: Refusals,
+    records: Records,
     /// Whether it has a patch, and another build may close more.
     #[serde(skip)]
     is_retried: bool,
@@ -174,7 +172,7 @@ fn judge<'a>(
     (search, supply, data): (&mut Scanner, &Supply, Data),
     voice: &dyn Voice,
 ) -> (Report, Scanned) {
-    let (mut chosen, mut proofs) = (Vec::new(), Proofs::read());
+    let mut chosen = Vec::new();
     for running in running {
         fixes::add_raised(fixes, running);
         chosen.push(&*running);
@@ -182,13 +180,16 @@ fn judge<'a>(
     search.read_from(&chosen);
     let mut scanned =
         search.scan(&chosen.iter().map(|running| &running.service).collect::<Vec<_>>(), supply, data, voice);
-    for record in fixes.iter().filter_map(|fix| fix.record.as_ref()) {
-        proofs.add(&record.update, &record.fates);
-    }
+    let patches: Vec<_> = fixes.iter().filter_map(|fix| fix.record.as_ref()).collect();
     for running in &chosen {
-        proofs.apply(&mut scanned.scan, &running.service);
+        records::apply(&mut scanned.scan, &running.service, &scanned.updates, &patches);
     }
-    (Report { versions: scanned.versions.clone(), ..Report::of(&scanned.scan, &chosen, fixes) }, scanned)
+    // A team's patches are made from the advisories and recipes of other machines.
+    let current = if trust_dir::find(None).is_none() { scanned.updates.as_slice() } else { &[] };
+    (
+        Report { versions: scanned.versions.clone(), ..Report::of(&scanned.scan, &chosen, fixes, current) },
+        scanned,
+    )
 }
 
 impl Survey {
@@ -199,6 +200,16 @@ impl Survey {
             || self.restarts.iter().any(|restart| matches!(restart.state, RestartState::Failed(_)))
             || matches!(self.scope, Scope::Vulnerability(_))
                 && self.report.verdicts.iter().any(|row| row.verdict == ScanVerdict::Deferred)
+    }
+
+    /// The verdicts about the vulnerability that the user has named, if any.
+    pub fn named(&self) -> Vec<&Row> {
+        let Scope::Vulnerability(word) = &self.scope else { return Vec::new() };
+        self.report
+            .verdicts
+            .iter()
+            .filter(|row| self.advisories.called(word).any(|id| *id == row.id))
+            .collect()
     }
 
     /// Judges the processes anew, and returns the updates that they lack.
@@ -289,7 +300,7 @@ impl Request<'_> {
                     });
                 }
             }
-            finding.refused_before = finding.refusals.reasons();
+            finding.refused_before = finding.records.reasons();
             finding.refused_before.retain(|id, _| !finding.fates.contains_key(id));
             survey.updates.push(finding);
         }
@@ -308,18 +319,18 @@ impl Request<'_> {
             .collect();
         let has_jar = update.targets.iter().any(Target::is_jar);
         let jvms: Vec<_> = processes.values().flatten().copied().filter(|_| has_jar).collect();
-        let refusals = Refusals::of(&update, self.supply, &jvms);
-        let (fates, refused_before, missing_tools, tests, is_retried) = Default::default();
+        let records = Records::of_machine(&update, self.supply, &jvms);
+        let (fates, refused_before, missing_tools, is_retried) = Default::default();
         let mut finding = Finding {
             recipes: crate::recipes::used(&update, self.supply),
+            tests: keeper.tests_of(&update),
             update,
             processes,
             packages,
             fates,
             refused_before,
             missing_tools,
-            tests,
-            refusals,
+            records,
             is_retried,
         };
         let member = finding
@@ -353,23 +364,23 @@ impl Request<'_> {
         let kept = keeper.fates_of(&finding.update);
         if let Some(fates) = keeper.in_force(&finding.update, finding.processes.values().flatten()) {
             finding.fates = fates;
-            let known = finding.refusals.conclusive().filter(|_| !self.again);
+            let known = finding.records.conclusive().filter(|_| !self.again);
             for id in
                 tried.iter().filter(|id| matches!(kept.and_then(|kept| kept.get(*id)), Some(Fate::Open(_))))
             {
-                match known.map(|known| known.get(id)) {
+                match known.as_ref().map(|known| known.get(id)) {
                     Some(Some(open @ Fate::Open(_))) => drop(finding.fates.insert(id.clone(), open.clone())),
                     Some(_) => {}
-                    None if self.restarts && !self.again && finding.refusals.has_same_inputs() => {}
+                    None if self.restarts && !self.again && finding.records.has_same_inputs() => {}
                     None => {
                         finding.fates.remove(id);
                         finding.is_retried = true;
                     }
                 }
             }
-        } else if let Some(known) = finding.refusals.without_patch().filter(|_| !self.again && kept.is_none())
+        } else if let Some(known) = finding.records.without_patch().filter(|_| !self.again && kept.is_none())
         {
-            finding.fates.extend(known.clone().into_iter().filter(|(id, _)| tried.contains(id)));
+            finding.fates.extend(known.into_iter().filter(|(id, _)| tried.contains(id)));
         } else if !tried.is_empty() && kept.is_none() {
             finding.missing_tools = MissingTools::to_build(&finding.update, self.supply);
             if let Some(why) = finding.missing_tools.obstacle() {
@@ -408,8 +419,7 @@ impl Request<'_> {
                     voice,
                 };
                 let made = maker.make(update)?;
-                Proofs::remember(update, &made.fates)?;
-                finding.refusals.remember(&made);
+                finding.records.remember(update, &made);
                 finding.tests.clone_from(&made.tests);
                 if let Some((bundle, fates)) = kept.filter(|(_, fates)| !made.closes_more_than(fates)) {
                     let newer = |(id, fate): (String, Fate)| match (made.fates.get(&id), fate) {
@@ -450,24 +460,7 @@ impl Request<'_> {
                 }
                 (bundle, made.fates)
             };
-            // They may have been restarted during the builds.
-            let mut now = survey.scope.processes()?;
-            finding
-                .processes
-                .iter_mut()
-                .for_each(|(name, pids)| *pids = now.remove(name).unwrap_or_default());
-            voice.step(&format!("applying {}, and watching it for {:?}", update.name(), self.probation));
-            let checked = finding
-                .processes
-                .iter()
-                .map(|(name, pids)| daemons::describe(name, &daemons::to_check(pids)));
-            let refusal = Keeper::locked(voice)?.keep(
-                &update.name(),
-                (&bundle, &probed),
-                (&checked.collect::<Vec<_>>(), survey.scope.only()),
-                self.probation,
-                voice,
-            )?;
+            let refusal = self.apply(finding, &survey.scope, (&bundle, &probed), voice)?;
             finding.fates = keeper::settled(fates, refusal.as_deref());
         }
         survey.running = survey.scope.running()?;
@@ -479,6 +472,41 @@ impl Request<'_> {
         }
         survey.restarts = self.offers(survey);
         Ok(())
+    }
+
+    /// Has the agent apply a bundle. Returns why it doesn't protect the processes, if so.
+    fn apply(
+        &self,
+        finding: &mut Finding,
+        scope: &Scope,
+        (bundle, probed): (&[u8], &Probed),
+        voice: &dyn Voice,
+    ) -> Result<Option<String>, Failure> {
+        // They may have been restarted during the builds.
+        let (mut now, Finding { update, processes, .. }) = (scope.processes()?, finding);
+        for (name, pids) in &mut *processes {
+            *pids = now.remove(name).unwrap_or_default();
+        }
+        voice.step(&format!("applying {}, and watching it for {:?}", update.name(), self.probation));
+        let checked: Vec<_> =
+            processes.iter().map(|(name, pids)| daemons::describe(name, &daemons::to_check(pids))).collect();
+        let pids: Vec<_> = processes.values().flatten().copied().collect();
+        let keep = |patch| {
+            Keeper::locked(voice)?.keep(
+                &update.name(),
+                patch,
+                (&checked, scope.only()),
+                self.probation,
+                voice,
+            )
+        };
+        let stale = Keeper::locked(voice)?.retire((update, bundle), (scope, &pids), voice)?;
+        let (refusal, unprobed) = (keep((bundle, probed))?, Probed::default());
+        // Their other fixes are better than none.
+        for earlier in stale.iter().filter(|_| refusal.is_some()) {
+            keep((earlier, &unprobed))?;
+        }
+        Ok(refusal)
     }
 }
 

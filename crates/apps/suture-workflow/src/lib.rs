@@ -33,4 +33,8 @@ pub trait Voice {
     fn step(&self, what: &str);
     /// Says something that the user should know.
     fn note(&self, text: &str);
+    /// Says something that a short output leaves out.
+    fn detail(&self, text: &str) {
+        self.note(text);
+    }
 }

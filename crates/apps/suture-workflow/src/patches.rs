@@ -3,7 +3,7 @@
 mod evidence;
 pub(crate) mod make;
 mod ports;
-pub(crate) mod refusals;
+pub(crate) mod records;
 pub(crate) mod rehearse;
 
 pub use crate::supply::{AdvisoryOrigin, Supply};

@@ -8,6 +8,7 @@
 //! Each component ends as findings from fresh data, or as a gap.
 
 mod download;
+mod exploited;
 mod feeds;
 mod folder;
 mod index;
@@ -189,9 +190,9 @@ impl Scanner {
             }
             versions.extend(found);
         }
-        let advisories = feeds.advisories;
         let ids: BTreeSet<_> =
             scan.files.values().flat_map(|file| &file.findings).map(|finding| &finding.id).collect();
+        let advisories = feeds.rated(&ids);
         scan.vulnerabilities = ids.into_iter().map(|id| (id.clone(), advisories.vulnerability(id))).collect();
         Scanned { scan, updates: updates.finish(&advisories), advisories, versions, rebuilds }
     }

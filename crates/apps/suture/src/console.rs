@@ -17,12 +17,20 @@ use crate::failure;
 pub(crate) struct Console {
     json: bool,
     color: ColorChoice,
+    /// Whether `--verbose` was given.
+    pub(crate) is_verbose: bool,
     /// Answers that are held back.
     held: RefCell<Option<String>>,
 }
 
 /// A progress spinner, which is cleared when dropped.
 pub(crate) struct Progress(ProgressBar);
+
+/// Shows the current step of long work in one line, without details. A file gets a line for each step that isn't indented.
+pub(crate) struct BriefProgress<'a> {
+    console: &'a Console,
+    current: RefCell<Option<(String, Progress)>>,
+}
 
 /// The delay before the spinner appears.
 const PROGRESS_AFTER: Duration = Duration::from_secs(1);
@@ -33,7 +41,7 @@ const WIDTH_MAX: usize = 160;
 impl Console {
     /// With `json`, answers are JSON documents instead of text.
     pub(crate) fn new(json: bool, color: ColorChoice) -> Self {
-        Self { json, color, held: RefCell::new(None) }
+        Self { json, color, is_verbose: false, held: RefCell::new(None) }
     }
 
     /// Prints the answer of a command: `document` with `--json`, otherwise `text`.
@@ -170,11 +178,39 @@ impl suture_workflow::Voice for Console {
     }
 }
 
+impl<'a> BriefProgress<'a> {
+    pub(crate) fn new(console: &'a Console) -> Self {
+        Self { console, current: RefCell::new(None) }
+    }
+}
+
+impl suture_workflow::Voice for BriefProgress<'_> {
+    fn step(&self, what: &str) {
+        let mut current = self.current.borrow_mut();
+        if let Some((part, (step, Progress(bar)))) = what.strip_prefix(' ').zip(current.as_ref()) {
+            bar.set_message(clean(&format!("{step}: {}", part.trim())));
+        } else {
+            // The old spinner must be gone before the next one draws.
+            *current = None;
+            *current = Some((what.to_owned(), Progress::step(&clean(what))));
+        }
+    }
+
+    fn note(&self, text: &str) {
+        match self.current.borrow().as_ref() {
+            Some((_, Progress(bar))) => bar.suspend(|| self.console.note(text)),
+            None => self.console.note(text),
+        }
+    }
+
+    fn detail(&self, _: &str) {}
+}
+
 impl Progress {
     /// Shows that `what` is being done, on a terminal, if it takes more than a second.
     pub(crate) fn start(what: &str) -> Self {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
-        let style = ProgressStyle::with_template("{spinner} {msg} ({elapsed})");
+        let style = ProgressStyle::with_template("{spinner} {elapsed:>3} {wide_msg}");
         if let (true, Ok(style)) = (io::stderr().is_terminal(), style) {
             bar.set_style(style);
             bar.set_message(what.to_owned());

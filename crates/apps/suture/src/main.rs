@@ -41,7 +41,8 @@ fn main() -> ExitCode {
         Err(error) => return usage::explain(error).into(),
     };
     logging::start(&arguments);
-    let console = Console::new(arguments.json, arguments.color);
+    let mut console = Console::new(arguments.json, arguments.color);
+    console.is_verbose = arguments.verbose > 0;
     let command = &arguments.command;
     let exit = match audit::recorded(command, &console, |act| commands::run(command, act, &console)) {
         Ok(exit) => exit,

@@ -72,12 +72,16 @@ pub struct Vulnerability {
     /// Its other ids.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub aliases: BTreeSet<String>,
+    /// Whether CISA's catalog of known exploited vulnerabilities has it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub known_exploited: bool,
 }
 
 impl Vulnerability {
     /// A higher rank is worse. A vulnerability without a rating ranks between low and medium.
     pub fn rank(&self) -> u8 {
         match self.severity.trim_start_matches("urgency ") {
+            _ if self.known_exploited => 6,
             "critical" | "emergency" => 5,
             "high" => 4,
             "medium" => 3,

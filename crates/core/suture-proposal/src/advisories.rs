@@ -92,6 +92,12 @@ fn next_fix<'a>(mut packages: impl Iterator<Item = &'a Package>, version: &str) 
     })
 }
 
+fn rate(vulnerability: &mut Vulnerability, advisory: &Published) {
+    let v3 = advisory.cvss_v3.iter().map(ToString::to_string);
+    vulnerability.vectors = v3.chain(advisory.cvss_v4.iter().map(ToString::to_string)).collect();
+    advisory.rating().unwrap_or_default().clone_into(&mut vulnerability.severity);
+}
+
 impl Advisories {
     /// The same for all spellings of a name. It leaves out the group, which a jar may not record.
     pub fn key(name: &str) -> String {
@@ -102,14 +108,15 @@ impl Advisories {
     pub fn insert(&mut self, advisory: Published) {
         let ids: Vec<_> = advisory.names().into_iter().map(str::to_owned).collect();
         for id in ids.iter().filter(|_| !advisory.packages.is_empty()) {
-            let v3 = advisory.cvss_v3.iter().map(ToString::to_string);
-            let described = Vulnerability {
+            // The ids of an advisory for several vulnerabilities are no aliases of each other.
+            let aliases =
+                if ids.len() == 1 { advisory.aliases.clone() } else { [advisory.id.clone()].into() };
+            let mut described = Vulnerability {
                 title: format!("{:.300}", advisory.title),
-                severity: advisory.rating().unwrap_or_default().to_owned(),
-                vectors: v3.chain(advisory.cvss_v4.iter().map(ToString::to_string)).collect(),
-                // The ids of an advisory for several vulnerabilities are no aliases of each other.
-                aliases: if ids.len() == 1 { advisory.aliases.clone() } else { [advisory.id.clone()].into() },
+                aliases,
+                ..Vulnerability::default()
             };
+            rate(&mut described, &advisory);
             self.describe(id, described);
         }
         for package in advisory.packages {
@@ -152,6 +159,23 @@ impl Advisories {
         }
         known.aliases.append(&mut described.aliases);
         known.aliases.remove(id);
+    }
+
+    /// Takes only the severity from an advisory, for a vulnerability that has none.
+    pub fn rate_by(&mut self, advisory: &Published) {
+        // That of an advisory for several vulnerabilities is the worst of theirs.
+        if let [id] = advisory.names()[..]
+            && let Some(known) = self.vulnerabilities.get_mut(id).filter(|known| known.severity.is_empty())
+        {
+            rate(known, advisory);
+        }
+    }
+
+    /// Marks the vulnerabilities with these ids as known to be exploited.
+    pub fn mark_exploited(&mut self, ids: &BTreeSet<String>) {
+        for (id, known) in &mut self.vulnerabilities {
+            known.known_exploited = ids.contains(id);
+        }
     }
 
     /// What is published about a vulnerability.

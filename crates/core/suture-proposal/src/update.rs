@@ -54,6 +54,15 @@ pub struct Step {
     pub fixes: BTreeMap<String, FixLocation>,
 }
 
+/// The digests of what a port is made from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PortInputs {
+    /// The packages, functions and links in its advisories. They don't matter if there is a recipe.
+    advisory: String,
+    /// The code of its recipe.
+    recipe: String,
+}
+
 /// What becomes of a vulnerability, from the best to the worst.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "state", content = "why")]
@@ -164,6 +173,23 @@ impl Update {
                 .any(|name| name.eq_ignore_ascii_case(word))
     }
 
+    /// Which input of the port of a vulnerability has changed since an `earlier` form of the update.
+    pub fn changed_input(&self, earlier: &Self, build: &str, id: &str) -> Option<&'static str> {
+        self.steps_of(build).find_map(|step| {
+            let now = step.inputs(id)?;
+            let then = earlier
+                .steps_of(build)
+                .filter(|other| other.from == step.from)
+                .find_map(|other| other.inputs(id))?;
+            if now.recipe == then.recipe { (now != then).then_some("advisory") } else { Some("recipe") }
+        })
+    }
+
+    /// The steps of one build.
+    pub fn steps_of<'a>(&'a self, build: &'a str) -> impl Iterator<Item = &'a Step> {
+        self.targets.iter().filter(move |target| target.build == build).flat_map(|target| &target.steps)
+    }
+
     /// The rank of its worst vulnerability.
     pub fn rank(&self) -> u8 {
         self.holes.values().map(Vulnerability::rank).max().unwrap_or_default()
@@ -208,6 +234,18 @@ impl Step {
     /// The recipe for one of its vulnerabilities.
     pub fn recipe(&self, id: &str) -> Option<&Recipe> {
         self.fixes.get(id)?.recipe.as_ref()
+    }
+
+    /// What the port of one of its vulnerabilities is made from, if it takes no whole release.
+    pub fn inputs(&self, id: &str) -> Option<PortInputs> {
+        let fix = self.fixes.get(id).filter(|_| self.is_ported())?;
+        let recipe = fix.recipe.as_ref().map(|recipe| {
+            (&recipe.takes, &recipe.edits, &recipe.options, recipe.hook(), recipe.needs_restart.is_some())
+        });
+        let advisory = recipe.is_none().then_some((&fix.packages, &fix.functions, &fix.commits));
+        let [advisory, recipe] = [serde_json::json!(advisory), serde_json::json!(recipe)]
+            .map(|value| Digest::of(value.to_string().as_bytes()).to_string());
+        Some(PortInputs { advisory, recipe })
     }
 
     /// Why no live patch closes a vulnerability, if its recipe says so, or else its advisory.

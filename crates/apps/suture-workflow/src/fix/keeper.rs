@@ -13,6 +13,7 @@ use suture_patch::PatchState;
 use suture_proposal::bundle::{Opened, Record};
 use suture_proposal::daemons::{Daemon, rule, written};
 use suture_proposal::update::{Fate, Fates, Update};
+use suture_proposal::upstream::UpstreamTests;
 use suture_trust::Probed;
 use toml::{Table, Value};
 
@@ -39,6 +40,8 @@ struct Kept {
     record: Record,
     /// The ids of its deltas.
     deltas: Vec<String>,
+    /// The functions that they replace, each with its build.
+    replaced: BTreeSet<(String, u64)>,
     /// Its `[[patch]]`.
     rule: Table,
 }
@@ -60,6 +63,13 @@ pub(crate) fn has_patches() -> bool {
     Keeper::read().is_ok_and(|keeper| !keeper.patches.is_empty())
 }
 
+fn replaced(Opened { facts, .. }: &Opened) -> BTreeSet<(String, u64)> {
+    let all = facts.iter().flat_map(|facts| {
+        facts.functions.iter().map(|function| (facts.old_build_id.clone(), function.address))
+    });
+    all.collect()
+}
+
 impl Kept {
     fn read(rule: Table) -> Result<Self, Failure> {
         let file = rule.get("bundle").and_then(Value::as_str).unwrap_or_default().to_owned();
@@ -70,8 +80,27 @@ impl Kept {
         let opened = Opened::read(&bundle).map_err(|why| {
             Failure::usage(format!("`{}` can't be used", place.display())).why(&why).help(help)
         })?;
-        let deltas = opened.facts.into_iter().map(|facts| facts.id).collect();
-        Ok(Self { file, deltas, record: opened.record, bundle, rule })
+        let (replaced, deltas) =
+            (replaced(&opened), opened.facts.into_iter().map(|facts| facts.id).collect());
+        Ok(Self { file, deltas, replaced, record: opened.record, bundle, rule })
+    }
+
+    /// Whether an advisory or a recipe has changed since it was made.
+    fn is_stale(&self, update: &Update) -> bool {
+        let has_changed = |id| {
+            update
+                .targets
+                .iter()
+                .any(|target| update.changed_input(&self.record.update, &target.build, id).is_some())
+        };
+        update.holes.keys().map(String::as_str).any(has_changed)
+    }
+
+    /// Whether the agent switches from it to a newer patch in one step. It does so only if no fix seems to get lost.
+    fn yields_to(&self, newer: &Opened) -> bool {
+        let mut closed = self.record.fates.iter().filter(|(_, fate)| **fate == Fate::Live);
+        self.replaced.is_subset(&replaced(newer))
+            && closed.all(|(id, fate)| newer.record.fates.get(id) == Some(fate))
     }
 
     /// Names only the vulnerabilities that the patch closes.
@@ -194,12 +223,17 @@ impl Keeper {
                     },
                 )
         };
-        self.patches.iter().rfind(|kept| covers(&kept.record.update))
+        self.patches.iter().rfind(|kept| covers(&kept.record.update) && !kept.is_stale(update))
     }
 
     /// What the build of the kept patch has done about the vulnerabilities of an update.
     pub(super) fn fates_of(&self, update: &Update) -> Option<&Fates> {
         self.covering(update).map(|kept| &kept.record.fates)
+    }
+
+    /// Upstream's tests of the fixes in the kept patch.
+    pub(super) fn tests_of(&self, update: &Update) -> UpstreamTests {
+        self.covering(update).map(|kept| kept.record.tests.clone()).unwrap_or_default()
     }
 
     /// The bundle of an update that has been built before.
@@ -275,18 +309,48 @@ impl Keeper {
     ) -> Result<Vec<String>, Failure> {
         let scope = word.and_then(Scope::of_processes);
         let named = scope.as_ref().map(Scope::processes).transpose()?.unwrap_or_default();
-        let (pids, mut gone) = (named.into_values().flatten().collect::<Vec<_>>(), Vec::new());
-        for kept in std::mem::take(&mut self.patches) {
-            let [meant, rest] = match word {
-                Some(word) => kept.split(word, scope.as_ref(), &pids),
-                None => [Some(kept), None],
-            };
-            gone.extend(meant);
-            self.patches.extend(rest);
+        let pids: Vec<_> = named.into_values().flatten().collect();
+        let gone = self.select(|kept| match word {
+            Some(word) => kept.split(word, scope.as_ref(), &pids),
+            None => [Some(kept), None],
+        });
+        let titles = gone.iter().map(Kept::title).collect();
+        if !is_dry {
+            self.revert(gone, voice)?;
         }
-        let titles: Vec<_> = gone.iter().map(Kept::title).collect();
-        if is_dry || titles.is_empty() {
-            return Ok(titles);
+        Ok(titles)
+    }
+
+    /// Reverts the stale patches of these processes that the agent wouldn't replace by a `newer` bundle. Returns their bundles.
+    pub(super) fn retire(
+        mut self,
+        (update, newer): (&Update, &[u8]),
+        (scope, pids): (&Scope, &[i32]),
+        voice: &dyn Voice,
+    ) -> Result<Vec<Vec<u8>>, Failure> {
+        let newer = Opened::read(newer).map_err(Failure::unexpected)?;
+        let gone = self.select(|kept| {
+            if kept.is_stale(update) && !kept.yields_to(&newer) {
+                kept.split("", Some(scope), pids)
+            } else {
+                [None, Some(kept)]
+            }
+        });
+        let bundles = gone.iter().map(|kept| kept.bundle.clone()).collect();
+        self.revert(gone, voice).map(|()| bundles)
+    }
+
+    /// Takes out the first part of each patch, and keeps the second.
+    fn select(&mut self, split: impl Fn(Kept) -> [Option<Kept>; 2]) -> Vec<Kept> {
+        let parts = std::mem::take(&mut self.patches).into_iter().map(split);
+        let (gone, rest): (Vec<_>, Vec<_>) = parts.map(<(_, _)>::from).unzip();
+        self.patches.extend(rest.into_iter().flatten());
+        gone.into_iter().flatten().collect()
+    }
+
+    fn revert(mut self, mut gone: Vec<Kept>, voice: &dyn Voice) -> Result<(), Failure> {
+        if gone.is_empty() {
+            return Ok(());
         }
         let staying: BTreeSet<_> = self.patches.iter().map(|kept| kept.file.clone()).collect();
         for kept in &mut gone {
@@ -341,7 +405,7 @@ impl Keeper {
             FIX.stop()?;
         }
         drop(self.lock);
-        Ok(titles)
+        Ok(())
     }
 
     fn store(&self, voice: &dyn Voice) -> Result<(), Failure> {

@@ -52,13 +52,13 @@ pub(crate) const FIX: Parts = &[
     (
         Part::Directory(
             FIX_STATE,
-            &["agent.toml", "bundles", "updates", "state", "unaffected.json", "refused.json"],
+            &["agent.toml", "bundles", "updates", "state", "records", "unaffected.json", "refused.json"],
         ),
         "the patches and full updates of `suture fix`",
     ),
 ];
 pub(crate) const CACHE: Parts = &[(
-    Part::Directory(Supply::CACHE, &["advisories", "packages", "refusals", "review", "roots"]),
+    Part::Directory(Supply::CACHE, &["advisories", "packages", "records", "refusals", "review", "roots"]),
     "builds and downloads, about 1 GB for each package",
 )];
 pub(crate) const PROGRAM: Parts = &[(Part::Program, "the copy of this program that the services run")];

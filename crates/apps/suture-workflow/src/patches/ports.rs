@@ -62,7 +62,7 @@ impl Maker<'_> {
                 }
                 (Fate::Live, _, Some(recipe)) => {
                     self.voice
-                        .note(&clean(&format!("{id} is ported {}", recipe.statements().join(" It is "))));
+                        .detail(&clean(&format!("{id} is ported {}", recipe.statements().join(" It is "))));
                 }
                 _ => {}
             }
@@ -70,10 +70,10 @@ impl Maker<'_> {
         }
         evidence.unrelated_code.retain(|_, functions| !functions.is_empty());
         for sentence in sentences(evidence.tests.iter().filter(|(_, tests)| !tests.is_empty())) {
-            self.voice.note(&clean(&sentence));
+            self.voice.detail(&clean(&sentence));
         }
         if drafts > 0 {
-            self.voice.note(&format!(
+            self.voice.detail(&format!(
                 "{} has {} for the refused fixes; finished recipes belong in {}",
                 self.supply.cache.join(DRAFTS).display(),
                 counted(drafts, "draft"),

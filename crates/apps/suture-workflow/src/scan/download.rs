@@ -1,8 +1,10 @@
-//! Keeps a copy of OSV's archive for each ecosystem. A request names the ecosystem, and never a package.
+//! Keeps a copy of OSV's archive for each ecosystem, and of CISA's catalog.
+//!
+//! A request names the ecosystem, and never a package.
 
 use std::error::Error;
 use std::fs::{self, File};
-use std::io::{self, Read as _};
+use std::io::{self, Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -11,7 +13,7 @@ use reqwest::blocking::Client;
 use reqwest::header::{ETAG, IF_NONE_MATCH};
 use suture_trust::Digest;
 
-use super::folder;
+use super::{exploited, folder};
 use crate::Voice;
 use crate::machine::write;
 
@@ -20,29 +22,46 @@ pub(super) const OSV: &str = "https://osv-vulnerabilities.storage.googleapis.com
 const REFRESH_AFTER: Duration = Duration::from_hours(1);
 const ARCHIVE_BYTES_MAX: u64 = 4 << 30;
 
-/// The copy of one archive. Its modification time says when the server last confirmed it.
-pub(super) struct Download<'a> {
-    ecosystem: &'a str,
+/// The copy of one file. Its modification time says when the server last confirmed it.
+pub(super) struct Download {
+    title: String,
     url: String,
     pub(super) file: PathBuf,
+    /// Says why a file isn't what was asked for.
+    check: fn(File) -> Result<(), String>,
 }
 
-impl<'a> Download<'a> {
-    pub(super) fn new(server: &str, ecosystem: &'a str, cache: &Path) -> Self {
+impl Download {
+    pub(super) fn archive(server: &str, ecosystem: &str, cache: &Path) -> Self {
         let url = format!("{}/{ecosystem}/all.zip", server.trim_end_matches('/'));
         let name = format!("advisories/{ecosystem}-{:.12}.zip", Digest::of(url.as_bytes()).to_string());
-        Self { ecosystem, url, file: cache.join(name) }
+        let check = |file| folder::unzip(file, None, &mut |_, _, _| {});
+        Self { title: format!("the advisories for {ecosystem}"), url, file: cache.join(name), check }
     }
 
-    /// A failure leaves the earlier copy as it is.
-    pub(super) fn refresh(&self, voice: &dyn Voice) -> Result<(), String> {
+    /// A mirror of OSV's archives may have the catalog beside them.
+    pub(super) fn catalog(server: &str, cache: &Path) -> Self {
+        let server = if server == OSV { exploited::CISA } else { server.trim_end_matches('/') };
+        let url = format!("{server}/{}", exploited::FILE);
+        let name = format!("advisories/exploited-{:.12}.json", Digest::of(url.as_bytes()).to_string());
+        let check = |file| exploited::read(file).map(drop);
+        Self {
+            title: "the catalog of exploited vulnerabilities".to_owned(),
+            url,
+            file: cache.join(name),
+            check,
+        }
+    }
+
+    /// Returns whether it has asked the server. A failure leaves the earlier copy as it is.
+    pub(super) fn refresh(&self, voice: &dyn Voice) -> Result<bool, String> {
         let confirmed = self.file.metadata().and_then(|file| file.modified());
         if confirmed.is_ok_and(|time| time.elapsed().is_ok_and(|age| age < REFRESH_AFTER)) {
-            return Ok(());
+            return Ok(false);
         }
-        voice.step(&format!("fetching the advisories for {}", self.ecosystem));
+        voice.step(&format!("fetching {}", self.title));
         // The innermost cause is the most precise, and lacks the URL with its password.
-        self.fetch().map_err(|error| cause(&*error))
+        self.fetch().map(|()| true).map_err(|error| cause(&*error))
     }
 
     fn fetch(&self) -> Result<(), Box<dyn Error>> {
@@ -74,7 +93,8 @@ impl<'a> Download<'a> {
         write(&tag_file, 0o644, "")?;
         suture_os::files::replace(&self.file, |file| {
             io::copy(&mut response.take(ARCHIVE_BYTES_MAX), file)?;
-            folder::unzip(file.try_clone()?, None, &mut |_, _, _| {}).map_err(io::Error::other)
+            file.rewind()?;
+            (self.check)(file.try_clone()?).map_err(io::Error::other)
         })?;
         Ok(write(&tag_file, 0o644, tag)?)
     }

@@ -13,7 +13,7 @@ use suture_proposal::advisories::Advisories;
 
 use super::download::{Download, OSV};
 use super::index::{Index, IndexFile};
-use super::{Data, folder};
+use super::{Data, exploited, folder};
 use crate::Voice;
 use crate::ecosystems::{Registry, registry};
 use crate::machine::is_root;
@@ -44,6 +44,9 @@ pub(super) struct Feeds {
     folder: PathBuf,
     /// Whether the operator has named the folder, and so has stated that it has all advisories.
     is_folder_complete: bool,
+    /// The files that were read. Their advisories about other packages may have a severity that is missing.
+    indexes: Vec<(PathBuf, Form, Index)>,
+    exploited: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -76,29 +79,83 @@ impl Feeds {
         let cache =
             files::cache(None).ok().filter(|_| !is_root() && supply.cache == Path::new(Supply::CACHE));
         let cache = cache.as_ref().unwrap_or(&supply.cache);
-        for ecosystem in feeds.by_ecosystem.keys().copied().collect::<Vec<_>>() {
-            let Some(server) = server else { break };
-            let download = Download::new(server, ecosystem, cache);
-            if data == Data::Refreshed
-                && let Err(why) = download.refresh(voice)
-            {
-                voice.note(&format!("the advisories for {ecosystem} can't be downloaded: {why}"));
-                feeds.by_ecosystem.entry(ecosystem).or_default().download_failure = Some(why);
-            }
-            if files::may_exist(&download.file) {
-                feeds.read_archive(&download.file, cache);
-            }
+        if let Some(server) = server {
+            feeds.download(server, cache, data, voice);
         }
         for file in folder::files(folder).take_while(|_| files::may_exist(folder)) {
             match file {
                 Ok(file) if file.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip")) => {
                     feeds.read_archive(&file, cache);
                 }
+                Ok(file) if file.ends_with(exploited::FILE) => feeds.read_catalog(&file, voice),
                 Ok(file) => feeds.read_file(&file),
                 Err((place, why)) => feeds.reject(&place, &why),
             }
         }
         feeds
+    }
+
+    fn download(&mut self, server: &str, cache: &Path, data: Data, voice: &dyn Voice) {
+        let mut has_answered = false;
+        for ecosystem in self.by_ecosystem.keys().copied().collect::<Vec<_>>() {
+            let download = Download::archive(server, ecosystem, cache);
+            match (data == Data::Refreshed).then(|| download.refresh(voice)) {
+                Some(Err(why)) => {
+                    voice.note(&format!("the advisories for {ecosystem} can't be downloaded: {why}"));
+                    self.by_ecosystem.entry(ecosystem).or_default().download_failure = Some(why);
+                }
+                result => has_answered |= result == Some(Ok(true)),
+            }
+            if files::may_exist(&download.file) {
+                self.read_archive(&download.file, cache);
+            }
+        }
+        // So a machine without a network doesn't wait for it, and a mirror without it isn't asked on each run.
+        let catalog = Download::catalog(server, cache);
+        if has_answered && let Err(why) = catalog.refresh(voice) {
+            voice.detail(&format!("the catalog of exploited vulnerabilities can't be downloaded: {why}"));
+        }
+        if files::may_exist(&catalog.file) {
+            self.read_catalog(&catalog.file, voice);
+        }
+    }
+
+    fn read_catalog(&mut self, path: &Path, voice: &dyn Voice) {
+        match File::open(path).map_err(|error| error.to_string()).and_then(exploited::read) {
+            Ok(ids) => self.exploited.extend(ids),
+            Err(why) => {
+                voice.note(&format!("{} is ignored, because {why}; replace or remove it", path.display()));
+            }
+        }
+    }
+
+    /// The advisories, with the severity and the exploitation of these vulnerabilities as far as any file has them.
+    pub(super) fn rated(self, ids: &BTreeSet<&String>) -> Advisories {
+        let Self { mut advisories, indexes, exploited, .. } = self;
+        let unrated = ids.iter().copied().filter(|id| advisories.vulnerability(id).severity.is_empty());
+        let unrated = unrated.cloned().collect();
+        let mut take = |content: &[u8]| {
+            if let Ok(advisory) = Published::read(&String::from_utf8_lossy(&suture_text::unmarked(content))) {
+                advisories.rate_by(&advisory);
+            }
+        };
+        // A file that can't be read any more only leaves a severity unknown.
+        for (path, form, index) in indexes {
+            let positions = index.positions(&unrated);
+            match form {
+                _ if positions.is_empty() => {}
+                Form::Files => files::read_regular_up_to(&path, "the advisory", BYTES_MAX)
+                    .iter()
+                    .for_each(|content| take(content)),
+                Form::Archive => {
+                    let _ = File::open(path).map(|file| {
+                        folder::unzip(file, Some(&positions), &mut |_, _, content| take(content))
+                    });
+                }
+            }
+        }
+        advisories.mark_exploited(&exploited);
+        advisories
     }
 
     fn read_file(&mut self, path: &Path) {
@@ -109,6 +166,7 @@ impl Feeds {
             self.reject(path, &why);
         }
         self.count(&index, (Form::Files, Path::new("")), path.metadata().ok().as_ref());
+        self.indexes.push((path.to_owned(), Form::Files, index));
     }
 
     fn read_archive(&mut self, path: &Path, cache: &Path) {
@@ -132,7 +190,9 @@ impl Feeds {
         if let Some(stored) = stored.filter(|_| known.is_none() && self.unreadable.is_empty()) {
             stored.write(&index);
         }
-        self.count(&known.unwrap_or(index), (Form::Archive, path), Some(&found));
+        let index = known.unwrap_or(index);
+        self.count(&index, (Form::Archive, path), Some(&found));
+        self.indexes.push((path.to_owned(), Form::Archive, index));
     }
 
     /// Adds an advisory to the index, and keeps it if it names a running component.
@@ -149,7 +209,7 @@ impl Feeds {
         if !keys.is_disjoint(&self.wanted) {
             self.advisories.insert(Published::read(&text)?);
         }
-        for key in keys {
+        for key in keys.into_iter().chain(header.cves().map(str::to_owned)) {
             index.entries.entry(key).or_default().push(position);
         }
         // An advisory for several ecosystems is in the archive of each, so it shows for none that its archive is here.

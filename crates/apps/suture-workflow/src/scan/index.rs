@@ -17,7 +17,7 @@ const TIMESTAMP_STEP: i64 = 2;
 /// What the headers of some advisories say.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Index {
-    /// The positions of the advisories in their archive, by the key of each package that they name.
+    /// The positions of the advisories in their archive, by the key of each package that they name, and by their ids of CVE.
     pub(super) entries: BTreeMap<String, Vec<u64>>,
     /// For each ecosystem, the number of its advisories and the date of the newest.
     pub(super) ecosystems: BTreeMap<String, (u64, Option<Timestamp>)>,
@@ -45,7 +45,7 @@ impl IndexFile {
         let state = (found.dev(), found.ino(), found.len(), found.ctime(), found.ctime_nsec());
         (is_settled && cache.is_absolute()).then(|| Self {
             path: cache.join(format!("advisories/{name:.12}.index")),
-            stamp: format!("{} {state:?}", env!("CARGO_PKG_VERSION")),
+            stamp: format!("{} with ids {state:?}", env!("CARGO_PKG_VERSION")),
         })
     }
 

@@ -10,6 +10,7 @@ use suture_fleet_api::scan::{AdvisorySource, Impact, Judged, Scan, ScanVerdict, 
 use suture_fleet_api::software::{Acceptance, Component, Gap, LoadedFile, Service};
 use suture_host::listing::fixes::{Fix, InProcess, in_process};
 use suture_host::software::Running;
+use suture_proposal::update::Update;
 use suture_text::page::listed;
 
 use super::FoundVersion;
@@ -28,6 +29,9 @@ pub struct Report {
     /// The versions that were found for Go programs from checkouts.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub versions: BTreeSet<FoundVersion>,
+    /// The vulnerabilities that patches in the processes close, and that no advisory lists for them any more.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub withdrawn: BTreeSet<String>,
 }
 
 /// One vulnerability in those processes of a service that have the same verdict.
@@ -45,6 +49,9 @@ pub struct Row {
     pub evidence: Option<PatchEvidence>,
     /// Why that patch doesn't protect them.
     pub obstacle: Option<String>,
+    /// The input that has changed since their patch was made, `advisory` or `recipe`. That patch then closes nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stale: Option<&'static str>,
     /// What the analysis of that patch could not check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub doubt: Option<&'static str>,
@@ -69,18 +76,27 @@ pub struct Row {
 pub struct Unchecked(BTreeMap<Gap, Option<Acceptance>>);
 
 impl Report {
-    /// Reads each process to see which of these fixes protect it.
-    pub(crate) fn of(scan: &Scan, running: &[&Running], fixes: &[Fix]) -> Self {
-        let mut verdicts = Vec::new();
+    /// Reads each process to see which of these fixes protect it. `current` has the inputs that new patches would have.
+    pub(crate) fn of(scan: &Scan, running: &[&Running], fixes: &[Fix], current: &[Update]) -> Self {
+        let (mut verdicts, mut withdrawn) = (Vec::new(), BTreeSet::new());
+        let changed_input = |fix: &Fix, file: &LoadedFile, id: &str| {
+            current
+                .iter()
+                .find_map(|update| update.changed_input(&fix.record.as_ref()?.update, &file.build, id))
+        };
         for Running { service, pids, .. } in running {
             let mut rows = BTreeMap::new();
             for pid in pids {
                 let patches = in_process(fixes, service, *pid);
                 let is_patched = |file: &LoadedFile, id: &str| {
-                    patches
-                        .iter()
-                        .any(|patch| patch.fix.closes(service, file, id) && patch.obstacle(id).is_none())
+                    patches.iter().any(|patch| {
+                        patch.fix.closes(service, file, id)
+                            && patch.obstacle(id).is_none()
+                            && changed_input(patch.fix, file, id).is_none()
+                    })
                 };
+                let closed = patches.iter().filter(|patch| patch.fix.record.is_some());
+                withdrawn.extend(closed.flat_map(|patch| patch.fix.vulnerabilities.iter().cloned()));
                 for (id, judged) in scan.assess(service, &is_patched, Timestamp::now()).verdicts {
                     let (evidence, obstacle) = evidence(scan, service, &judged, &patches).unzip();
                     let obstacle = obstacle.flatten();
@@ -89,9 +105,16 @@ impl Report {
                             && scan.names(id).any(|name| patch.fix.closes(service, judged.file, name))
                     });
                     let doubt = closing.find_map(|patch| patch.fix.doubt);
+                    let stale = patches
+                        .iter()
+                        .filter(|patch| {
+                            judged.verdict == ScanVerdict::Open && patch.fix.closes(service, judged.file, id)
+                        })
+                        .find_map(|patch| changed_input(patch.fix, judged.file, id));
                     let row = rows.entry((id, judged.verdict.clone(), evidence)).or_insert_with(|| Row {
                         evidence,
-                        obstacle,
+                        obstacle: obstacle.filter(|_| stale.is_none()),
+                        stale,
                         doubt,
                         ..Row::of(scan, service, judged)
                     });
@@ -104,7 +127,9 @@ impl Report {
             (row.verdict.clone(), Reverse(row.vulnerability.rank()), row.id.clone(), row.evidence)
         });
         let unchecked = Unchecked::of(scan, running.iter().map(|running| &running.service));
-        Self { verdicts, unchecked, advisories: scan.sources.clone(), versions: BTreeSet::new() }
+        let listed: BTreeSet<_> = scan.vulnerabilities.keys().flat_map(|id| scan.names(id)).collect();
+        withdrawn.retain(|id| unchecked.is_empty() && !listed.contains(id.as_str()));
+        Self { verdicts, unchecked, advisories: scan.sources.clone(), versions: BTreeSet::new(), withdrawn }
     }
 
     /// Whether a vulnerability is open in a process.
@@ -136,6 +161,9 @@ fn evidence(
 impl Row {
     /// Its evidence, for people.
     pub fn evidence_text(&self) -> Option<String> {
+        if let Some(input) = self.stale {
+            return Some(format!("its {input} has changed since its patch was made"));
+        }
         let words = self.evidence?.words();
         Some(match (&self.obstacle, self.doubt) {
             (Some(why), _) => format!("{words} by its patch: {why}"),
@@ -162,6 +190,7 @@ impl Row {
             verdict,
             evidence: None,
             obstacle: None,
+            stale: None,
             doubt: None,
             process: service.name.clone(),
             pids: Vec::new(),

@@ -256,10 +256,13 @@ fn a_mirror_is_cached_refreshed_and_told_nothing() {
     let url = format!("http://{}/osv/", listener.local_addr().unwrap());
     let responses = [
         (200, zip(&[advisory("example.org/other")])),
+        (404, Vec::new()),
         (304, Vec::new()),
+        (200, b"<html>Log in</html>".to_vec()),
         (200, b"<html>Log in</html>".to_vec()),
         (503, Vec::new()),
         (200, zip(&[advisory(MODULE)])),
+        (200, json!({ "vulnerabilities": [{ "cveID": ID }] }).to_string().into_bytes()),
     ];
     let server = std::thread::spawn(move || {
         responses.map(|(status, body)| {
@@ -272,7 +275,7 @@ fn a_mirror_is_cached_refreshed_and_told_nothing() {
             request
         })
     });
-    let copy = download::Download::new(&url, "Go", cache.path()).file;
+    let copy = download::Download::archive(&url, "Go", cache.path()).file;
     let supply =
         Supply { advisories: AdvisoryOrigin::Mirror(url), cache: cache.path().into(), ..Supply::default() };
     assert_eq!(answer(&service(), &supply), Answer::Clean);
@@ -287,12 +290,31 @@ fn a_mirror_is_cached_refreshed_and_told_nothing() {
         assert_eq!(answer(&service(), &supply), wanted);
     }
     let requests = server.join().unwrap();
-    assert!(
-        requests
-            .iter()
-            .all(|request| request.starts_with("GET /osv/Go/all.zip ") && !request.contains("frames"))
-    );
-    assert!(requests[1].contains("if-none-match: \"1\""));
+    let paths = requests.each_ref().map(|request| request.split(' ').nth(1).unwrap());
+    let [archive, catalog] = ["/osv/Go/all.zip", "/osv/known_exploited_vulnerabilities.json"];
+    assert_eq!(paths, [archive, catalog, archive, catalog, archive, archive, archive, catalog]);
+    assert!(requests.iter().all(|request| !request.contains("frames")));
+    assert!(requests[2].contains("if-none-match: \"1\""));
+    let scan = Scanner::default().scan(&[&service()], &supply, Data::Cached, &Silent).scan;
+    assert!(scan.vulnerabilities[ID].known_exploited);
+}
+
+#[test]
+fn a_missing_severity_comes_from_an_advisory_about_another_package() {
+    let mut alias = advisory("example.org/other");
+    (alias["id"], alias["aliases"]) = (json!("GHSA-2222-2222-2222"), json!([ID]));
+    alias["summary"] = json!("Another title");
+    alias["severity"] =
+        json!([{ "type": "CVSS_V3", "score": "CVSS:3.1/AV:N/AC:L/PR:N/UI:N/S:U/C:N/I:N/A:H" }]);
+    for (name, content) in [("a.json", alias.to_string().into_bytes()), ("z.zip", zip(&[alias]))] {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("go.json"), advisory(MODULE).to_string()).unwrap();
+        fs::write(folder.path().join(name), content).unwrap();
+        let supply = Supply { advisories: AdvisoryOrigin::Folder(folder.path().into()), ..Supply::default() };
+        let found =
+            &Scanner::default().scan(&[&service()], &supply, Data::Cached, &Silent).scan.vulnerabilities[ID];
+        assert_eq!([&found.severity, &found.title], ["high", "Frames overflow"]);
+    }
 }
 
 #[test]

@@ -20,7 +20,7 @@ use suture_transport::OperatorClient;
 use super::member::Member;
 use super::propose::{Needs, Proposed, Terms, require_stageable, rollout, standing};
 use crate::patches::make::Maker;
-use crate::patches::refusals::Refusals;
+use crate::patches::records::Records;
 use crate::patches::{reason, rehearse};
 use crate::scan::introduced;
 
@@ -213,15 +213,15 @@ impl Round<'_> {
             return Err(Failure::usage(why));
         }
         let (update, supply, voice) = (&proposed.update, &self.terms.supply, self.member.voice);
-        let refusals = Refusals::of(update, supply, &[]);
-        let made = if let Some(fates) = refusals.without_patch().filter(|_| !self.terms.again) {
+        let records = Records::of_team(update, supply);
+        let made = if let Some(fates) = records.without_patch().filter(|_| !self.terms.again) {
             voice.step(&format!("an earlier build has refused {}; --again repeats it", update.name()));
-            Made { fates: fates.clone(), ..Made::default() }
+            Made { fates, ..Made::default() }
         } else {
             super::images::fetch_programs(update, &self.needs.software, supply, voice)?;
             let marks = marks::of(update, self.in_group);
             let made = Maker { supply, marks, local: &[], is_reviewed: true, voice }.make(update)?;
-            refusals.remember(&made);
+            records.remember(update, &made);
             made
         };
         proposed.fates.clone_from(&made.fates);

@@ -27,7 +27,7 @@ use super::images::fetch_checkouts;
 use super::member::Member;
 use crate::machine::wait;
 use crate::patches::Supply;
-use crate::patches::refusals::Refusals;
+use crate::patches::records::Records;
 use crate::prerequisites::MissingTools;
 use crate::scan::report::Unchecked;
 use crate::scan::{Data, Scanned, Scanner};
@@ -229,7 +229,7 @@ impl Proposed {
                 let has_started =
                     rollout(fleet, &known.name).is_some_and(|state| state != RolloutState::Planned);
                 proposed.earlier = (stands && has_started).then(|| known.clone());
-            } else if stands && Refusals::of(update, &terms.supply, &[]).is_outdated() {
+            } else if stands && Records::of_team(update, &terms.supply).is_outdated() {
                 proposed.earlier = Some(known.clone());
             } else {
                 proposed.keep(known.clone(), fleet);

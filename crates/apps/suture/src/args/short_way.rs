@@ -22,7 +22,7 @@ pub(crate) struct FixArgs {
     #[arg(value_name = "WHAT")]
     pub(crate) target: Option<String>,
 
-    /// Only list; build and apply nothing
+    /// Only list; build and apply nothing. With a CVE, explain that vulnerability
     #[arg(long)]
     pub(crate) dry_run: bool,
 

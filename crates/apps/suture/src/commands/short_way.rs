@@ -4,9 +4,11 @@ pub(super) mod approve;
 pub(super) mod check_recipe;
 pub(super) mod fix;
 pub(super) mod leave;
+mod overview;
 pub(super) mod people;
 pub(super) mod propose;
 pub(super) mod setup;
+mod story;
 pub(super) mod verdicts;
 
 use std::io::Write as _;

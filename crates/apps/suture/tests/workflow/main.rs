@@ -38,6 +38,7 @@ scenarios! {
     fix_foreign_links
     fix_go_checkout
     fix_go_dependency
+    fix_go_links
     fix_go_module
     fix_go_one_build
     fix_go_one_by_one
@@ -50,6 +51,7 @@ scenarios! {
     fix_jar_dependency
     fix_one_daemon
     fix_outside_the_jar
+    fix_overview
     fix_packaged_jar
     identify_contents
     identify_upgraded

@@ -2,11 +2,14 @@
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::Value;
 
 /// The date and the packages of an advisory.
 #[derive(Debug, Deserialize)]
 pub struct Header {
-    id: Option<IgnoredAny>,
+    id: Option<Value>,
+    aliases: Option<Value>,
+    upstream: Option<Value>,
     withdrawn: Option<IgnoredAny>,
     /// When it was last changed.
     pub modified: Option<String>,
@@ -39,6 +42,12 @@ impl Header {
         packages
             .map(|package| (super::osv::ecosystem(&package.ecosystem), package.name.trim()))
             .filter(|(_, name)| !name.is_empty())
+    }
+
+    /// The ids of CVE that it has or stands for.
+    pub fn cves(&self) -> impl Iterator<Item = &str> {
+        let others = self.aliases.iter().chain(&self.upstream).flat_map(super::items);
+        self.id.iter().chain(others).map(super::text).filter(|id| id.starts_with("CVE-"))
     }
 
     /// Whether it is in force, and yet names no package.

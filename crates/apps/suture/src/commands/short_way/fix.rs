@@ -1,17 +1,20 @@
 //! `suture fix`.
 
+use std::collections::BTreeSet;
+
 use serde_json::json;
 use suture_host::Failure;
 use suture_proposal::update::Fate;
 use suture_text::page::{Look, Page, Tone, clean, counted, listed};
+use suture_workflow::Voice;
 use suture_workflow::fix::{self, Finding, Request, Restart, RestartState, Survey};
 use suture_workflow::footprint::{self, Installed};
 use suture_workflow::prerequisites::MissingTools;
 
-use super::{BUILD_TIME, verdicts};
+use super::{BUILD_TIME, overview, verdicts};
 use crate::args::short_way::FixArgs;
 use crate::commands::connection::document;
-use crate::console::Console;
+use crate::console::{BriefProgress, Console};
 use crate::exit::Exit;
 
 #[derive(serde::Serialize)]
@@ -19,6 +22,11 @@ struct Answer<'a> {
     #[serde(flatten)]
     survey: &'a Survey,
     installs: &'a [Installed],
+}
+
+/// Does long work. Its progress has left the terminal afterwards.
+fn working<T>(console: &Console, work: impl FnOnce(&dyn Voice) -> T) -> T {
+    if console.is_verbose || console.is_json() { work(console) } else { work(&BriefProgress::new(console)) }
 }
 
 pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
@@ -47,13 +55,21 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         again: args.again,
         restarts: args.restart || args.restart_with.is_some(),
     };
-    let mut survey = request.survey(console)?;
+    let mut survey = working(console, |voice| request.survey(voice))?;
     let due = survey.updates.iter().filter(|own| own.is_due()).count();
     let mut installs = if due > 0 { footprint::of_fix(&request.supply.cache) } else { Vec::new() };
     if due > 0 && !args.dry_run {
         if !console.is_json() {
-            let mut page = list(&survey, &console.look());
-            super::installs(&mut page, &installs);
+            let mut page = if console.is_verbose {
+                list(&survey, &console.look())
+            } else {
+                overview::preview(&survey, args.yes, &console.look())
+            };
+            if console.is_verbose || !args.yes {
+                super::installs(&mut page, &installs);
+            } else {
+                overview::installs(&mut page, &installs);
+            }
             console.print(&page.finish())?;
         }
         missing_tools(&survey, console);
@@ -67,7 +83,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         )? {
             return Ok(Exit::NotHot);
         }
-        request.carry_out(&mut survey, console)?;
+        working(console, |voice| request.carry_out(&mut survey, voice))?;
     } else {
         missing_tools(&survey, console);
     }
@@ -82,12 +98,16 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         }
         let question = format!("Restart {}? Open connections will end.", offered.join("; "));
         if !args.dry_run && super::confirm(&question, args.yes, console)? {
-            request.restart(&mut survey, args.restart_with.as_deref(), console)?;
+            working(console, |voice| request.restart(&mut survey, args.restart_with.as_deref(), voice))?;
         }
     }
     let planned = if args.dry_run { installs.as_slice() } else { &[] };
     console.answer(&document(Answer { survey: &survey, installs: &installs }), |look| {
-        text(&survey, planned, look)
+        if console.is_verbose {
+            text(&survey, planned, look)
+        } else {
+            overview::page(&survey, (&request, args.dry_run), planned, look)
+        }
     })?;
     Ok(if survey.is_open() {
         Exit::NotHot
@@ -120,13 +140,24 @@ fn list(survey: &Survey, look: &Look) -> Page {
         )));
         let rows: Vec<_> = survey.report.verdicts.iter().filter(|row| finding.explains(row)).collect();
         verdicts::update(&mut page, update, fates, refused_before, &rows, "patched");
-        for (id, recipe) in finding.recipes.iter().filter(|(id, _)| !fates.contains_key(*id)) {
-            let file = recipe.file.as_ref().map_or("shipped".into(), |file| file.to_string_lossy());
-            let text = format!("{id}, {file} ({}): {}", recipe.author, recipe.summary);
-            verdicts::line(&mut page, "by recipe", Tone::Warn, &clean(&text));
-        }
+        recipes(&mut page, finding, true);
     }
     page
+}
+
+/// Names the recipes that the next build will use, because they are code for the target process.
+pub(super) fn recipes(page: &mut Page, finding: &Finding, has_shipped: bool) {
+    for (id, recipe) in finding.recipes.iter().filter(|(id, _)| !finding.fates.contains_key(*id)) {
+        if let Some(file) = recipe
+            .file
+            .as_ref()
+            .map(|file| file.to_string_lossy())
+            .or(has_shipped.then_some("shipped".into()))
+        {
+            let text = format!("{id}, {file} ({}): {}", recipe.author, recipe.summary);
+            verdicts::line(page, "by recipe", Tone::Warn, &text);
+        }
+    }
 }
 
 fn title(Restart { daemon, pids, update, .. }: &Restart) -> String {
@@ -137,7 +168,7 @@ fn title(Restart { daemon, pids, update, .. }: &Restart) -> String {
     ))
 }
 
-fn restart(page: &mut Page, restart: &Restart) {
+pub(super) fn restart(page: &mut Page, restart: &Restart) {
     page.heading(&format!("Restart of {}", restart.daemon));
     let (mark, tone, next) = match &restart.state {
         RestartState::Failed(why) => return verdicts::line(page, "failed", Tone::Bad, why),
@@ -157,6 +188,24 @@ fn restart(page: &mut Page, restart: &Restart) {
     verdicts::line(page, "  next", Tone::Faint, &next);
 }
 
+/// What the verdicts don't show.
+pub(super) fn remarks(page: &mut Page, survey: &Survey) {
+    let names = |all: &BTreeSet<String>| (!all.is_empty()).then(|| listed(&Vec::from_iter(all.clone()), 8));
+    let left_out = names(&survey.left_out).map(|names| {
+        format!(
+            "These processes also have open vulnerabilities in {names}. Name the process to include them."
+        )
+    });
+    let withdrawn = names(&survey.report.withdrawn).map(|ids| {
+        format!(
+            "No advisory lists {ids} any more, and the patch stays on. `sudo suture fix --undo` reverts it."
+        )
+    });
+    for remark in left_out.iter().chain(&withdrawn) {
+        page.prose(0, "", Tone::Warn, remark);
+    }
+}
+
 fn text(survey: &Survey, planned: &[Installed], look: &Look) -> String {
     let mut page = list(survey, look);
     for one in &survey.restarts {
@@ -165,18 +214,7 @@ fn text(survey: &Survey, planned: &[Installed], look: &Look) -> String {
     verdicts::report(&mut page, &survey.report, &|row| {
         survey.updates.iter().any(|finding| finding.explains(row))
     });
-    if !survey.left_out.is_empty() {
-        let names = listed(&survey.left_out.iter().cloned().collect::<Vec<_>>(), 8);
-        page.gap();
-        page.prose(
-            0,
-            "",
-            Tone::Warn,
-            &format!(
-                "These processes also have open vulnerabilities in {names}. Name the process to include them."
-            ),
-        );
-    }
+    remarks(&mut page, survey);
     if survey.updates.iter().flat_map(|own| own.fates.values()).any(|fate| *fate == Fate::Live) {
         page.gap();
         page.prose(

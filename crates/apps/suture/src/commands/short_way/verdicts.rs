@@ -14,11 +14,29 @@ pub(super) fn line(page: &mut Page, mark: &str, tone: Tone, text: &str) {
     page.prose(INDENT, &format!("{mark:11}"), tone, text);
 }
 
-fn titled(id: &str, Vulnerability { title, severity, .. }: &Vulnerability) -> String {
+/// The name of a verdict, and its colour.
+pub(super) fn state(verdict: &ScanVerdict) -> (&'static str, Tone) {
+    match verdict {
+        ScanVerdict::Open => ("open", Tone::Bad),
+        ScanVerdict::Accepted(_) => ("accepted", Tone::Warn),
+        ScanVerdict::Deferred => ("deferred", Tone::Warn),
+        ScanVerdict::Patched => ("patched", Tone::Good),
+        ScanVerdict::NotAffected(_) => ("not affected", Tone::Faint),
+    }
+}
+
+/// Such as `high, exploited`.
+pub(super) fn severity(Vulnerability { severity, known_exploited, .. }: &Vulnerability) -> String {
+    let parts = [severity.as_str(), if *known_exploited { "exploited" } else { "" }];
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn titled(id: &str, vulnerability: &Vulnerability) -> String {
+    let (title, severity) = (&vulnerability.title, severity(vulnerability));
     if severity.is_empty() { format!("{id}: {title}") } else { format!("{id} ({severity}): {title}") }
 }
 
-fn accepted(Acceptance { reason, until, .. }: &Acceptance) -> String {
+pub(super) fn accepted(Acceptance { reason, until, .. }: &Acceptance) -> String {
     format!("until {}: {reason}", until.strftime("%F"))
 }
 
@@ -47,7 +65,7 @@ pub(super) fn update(
             (_, Some(Fate::Restart)) => ("restarted", Tone::Good, None),
             (_, None) => match refused_before.get(id) {
                 Some(why) => ("to retry", Tone::Bad, Some(format!("the last build left it open: {why}"))),
-                None => ("to build", Tone::Warn, None),
+                None => ("to build", Tone::Warn, row.and_then(|row| row.evidence_text())),
             },
             (_, Some(Fate::NotInProgram)) => {
                 ("not here", Tone::Faint, Some("the fix changes no code that runs".to_owned()))
@@ -158,7 +176,7 @@ pub(crate) fn report(page: &mut Page, report: &Report, is_shown: &dyn Fn(&Row) -
 }
 
 /// Counts each vulnerability once, by its worst verdict.
-fn totals(report: &Report) -> String {
+pub(super) fn totals(report: &Report) -> String {
     let mut seen = BTreeSet::new();
     let words = report.verdicts.iter().filter(|row| seen.insert(&row.id)).map(|row| match row.verdict {
         ScanVerdict::Open => "open",

@@ -32,8 +32,8 @@ answers fixed
 # Without the patch, a preview has the reason of the last build, and the next run tries again.
 exits 0 suture fix --undo
 exits 3 suture fix goserver --advisories "$ADVISORIES" --dry-run
-prints 'to build CVE-2099-0001'
-prints 'to retry CVE-2099-0002'
+prints 'CVE-2099-0001 to build'
+prints 'CVE-2099-0002 to retry'
 
 # A release that raises many modules is refused before their sources are fetched.
 stop

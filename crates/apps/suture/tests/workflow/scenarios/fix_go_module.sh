@@ -20,7 +20,7 @@ answers vulnerable
 
 rehearsal goserver "$(which goserver)" "$(which goserver)"
 exits 0 suture fix goserver --yes --probation 1s
-prints 'evidence verified by a probe'
+prints 'patched CVE-2099-0001 verified'
 # Without the fixed build, the changed answer of the load counts against the patch.
 exits 5 suture rehearse /var/lib/suture/fix/bundles/*.bundle --settings /var/lib/suture/sources/*.toml --json
 json '.functions | length > 0 and all(.under_load and (.at_startup | not))'

@@ -64,17 +64,17 @@ prints "gave no result before it, and so no evidence: it doesn't compile: undefi
 answers 'new old'
 
 mv v1.0.2.zip proxy/example.org/answer/@v
-exits 3 suture fix goserver --yes --probation 1s
+exits 3 suture fix goserver --yes --probation 1s --verbose
 prints 'answer.TestLast passes before the port and fails after it'
 prints 'has 1 draft'
 answers 'new old'
 
 exits 3 suture fix goserver --yes
-prints 'stays open CVE-2099-0002'
+prints 'open CVE-2099-0002'
 prints 'answer.TestLast passes before'
 omits porting
 exits 3 suture fix goserver --dry-run --again
-prints 'to retry CVE-2099-0002'
+prints 'CVE-2099-0002 to retry'
 recipe CVE-2099-0002 example.org/answer 1.0.0 <<< 'edit = [{ file = "source.go", after = "// A test." }]'
 exits 3 suture fix goserver --dry-run
-prints 'to retry CVE-2099-0002'
+prints 'CVE-2099-0002 to retry'

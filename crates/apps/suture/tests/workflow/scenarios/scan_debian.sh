@@ -24,7 +24,7 @@ json '[.verdicts[] | select(.state == "open") | .id] == ["CVE-2099-0001", "CVE-2
 rm "$ADVISORIES"/*
 
 dpkg --install served_1.0-2_amd64.deb
-exits 3 suture fix served --dry-run
+exits 3 suture fix served --dry-run --verbose
 prints 'restart the process'
 exits 0 suture ps --outdated --pid "$PID" --json
 json '[.verdicts[] | [.id, .state]] == [["CVE-2099-0001", "open"]]'
