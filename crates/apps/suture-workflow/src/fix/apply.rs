@@ -1,0 +1,129 @@
+//! Builds the patches that a survey has found to be due, and has the agent apply them.
+
+use suture_fleet_api::scan::ScanVerdict;
+use suture_host::Failure;
+use suture_proposal::update::Fate;
+use suture_proposal::{Authorship, marks};
+use suture_trust::Probed;
+
+use super::keeper::{self, Keeper};
+use super::selection::Scope;
+use super::{Finding, Request, Survey};
+use crate::Voice;
+use crate::machine::{daemons, footprint};
+use crate::patches::make::Maker;
+use crate::patches::rehearse;
+use crate::scan::report::Row;
+use crate::scan::{Data, introduced};
+
+impl Request<'_> {
+    /// Builds and applies each update that is due, and waits for the end of its probation.
+    pub fn carry_out(&self, survey: &mut Survey, voice: &dyn Voice) -> Result<(), Failure> {
+        let _lock = footprint::lock_to_install(voice)?;
+        'updates: for finding in survey.updates.iter_mut().filter(|own| own.is_due()) {
+            finding.refused_before.clear();
+            let update = &finding.update;
+            let mut probed = Probed::default();
+            let (bundle, fates) = 'made: {
+                let kept = match Keeper::read()?.bundle_for(update) {
+                    Some(kept) if !finding.is_retried => break 'made kept,
+                    kept => kept,
+                };
+                let maker = Maker {
+                    supply: self.supply,
+                    marks: marks::of(update, self.members),
+                    local: &survey.running,
+                    is_reviewed: false,
+                    voice,
+                };
+                let made = maker.make(update)?;
+                finding.records.remember(update, &made);
+                finding.tests.clone_from(&made.tests);
+                if let Some((bundle, fates)) = kept.filter(|(_, fates)| !made.closes_more_than(fates)) {
+                    let newer = |(id, fate): (String, Fate)| match (made.fates.get(&id), fate) {
+                        (Some(Fate::Open(why)), Fate::Open(_)) => (id, Fate::Open(why.clone())),
+                        (_, fate) => (id, fate),
+                    };
+                    break 'made (bundle, fates.into_iter().map(newer).collect());
+                }
+                if made.deltas.is_empty() {
+                    finding.fates = made.fates;
+                    continue 'updates;
+                }
+                let is_lost = |row: &&Row| {
+                    row.verdict == ScanVerdict::Patched
+                        && finding.explains(row)
+                        && matches!(made.fates.get(&row.id), Some(Fate::Open(_)))
+                };
+                if let Some(Row { id, .. }) = survey.report.verdicts.iter().find(is_lost) {
+                    let why = format!("its patch would replace the one for {id}, and leave that open");
+                    finding.fates = keeper::settled(made.fates, Some(&why));
+                    continue 'updates;
+                }
+                for (id, known) in introduced(update, &made.raised, self.supply, voice) {
+                    voice.note(&format!("the patch introduces {id}: {}", known.title));
+                }
+                let bundle = made.bundle(
+                    update,
+                    &self.supply.accepted,
+                    Authorship { by: "root", in_group: self.members, ..Authorship::default() },
+                );
+                let bundle = bundle.map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?;
+                if let Some(summary) = rehearse::as_offered(&bundle, (update, &made), self.supply, voice)? {
+                    if let Some(why) = summary.failure() {
+                        finding.fates = keeper::settled(made.fates, Some(&why));
+                        continue 'updates;
+                    }
+                    probed = summary.verified;
+                }
+                (bundle, made.fates)
+            };
+            let refusal = self.apply(finding, &survey.scope, (&bundle, &probed), voice)?;
+            finding.fates = keeper::settled(fates, refusal.as_deref());
+        }
+        survey.running = survey.scope.running()?;
+        survey.look(self.supply, Data::Cached, voice)?;
+        let unprotected =
+            Fate::Open("a process still runs the vulnerable code; `suture ps` shows its patches".to_owned());
+        for finding in &mut survey.updates {
+            finding.follow(&survey.report, Some(&unprotected));
+        }
+        survey.restarts = self.offers(survey);
+        Ok(())
+    }
+
+    /// Has the agent apply a bundle. Returns why it doesn't protect the processes, if so.
+    fn apply(
+        &self,
+        finding: &mut Finding,
+        scope: &Scope,
+        (bundle, probed): (&[u8], &Probed),
+        voice: &dyn Voice,
+    ) -> Result<Option<String>, Failure> {
+        // They may have been restarted during the builds.
+        let (mut now, Finding { update, processes, .. }) = (scope.processes()?, finding);
+        for (name, pids) in &mut *processes {
+            *pids = now.remove(name).unwrap_or_default();
+        }
+        voice.step(&format!("applying {}, and watching it for {:?}", update.name(), self.probation));
+        let checked: Vec<_> =
+            processes.iter().map(|(name, pids)| daemons::describe(name, &daemons::to_check(pids))).collect();
+        let pids: Vec<_> = processes.values().flatten().copied().collect();
+        let keep = |patch| {
+            Keeper::locked(voice)?.keep(
+                &update.name(),
+                patch,
+                (&checked, scope.only()),
+                self.probation,
+                voice,
+            )
+        };
+        let stale = Keeper::locked(voice)?.retire((update, bundle), (scope, &pids), voice)?;
+        let (refusal, unprobed) = (keep((bundle, probed))?, Probed::default());
+        // Their other fixes are better than none.
+        for earlier in stale.iter().filter(|_| refusal.is_some()) {
+            keep((earlier, &unprobed))?;
+        }
+        Ok(refusal)
+    }
+}
