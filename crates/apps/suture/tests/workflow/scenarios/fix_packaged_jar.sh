@@ -23,7 +23,7 @@ prints 'hole-closed'
 answers vulnerable
 rehearsal libanswer-java "$command" "$WORK/server-1.0.0.jar"
 exits 0 suture fix java --yes --probation 1s
-prints 'patched CVE-2099-0001 verified'
+prints 'patched CVE-2099-0001 urgency high verified'
 # Without the fixed build, the changed answer of the load counts against the patch.
 exits 5 suture rehearse /var/lib/suture/fix/bundles/*.bundle --settings /var/lib/suture/sources/*.toml --json
 json '.functions | length > 0 and all(.under_load and (.at_startup | not))'
