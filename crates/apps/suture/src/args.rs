@@ -74,7 +74,7 @@ pub(crate) struct Arguments {
     #[arg(long, global = true, display_order = 900)]
     pub(crate) json: bool,
 
-    /// Say more: -v logs results and has `fix` list everything, -vv each step, -vvv everything
+    /// Log more to standard error: -v results, -vv each step, -vvv everything
     #[arg(short, long, global = true, action = clap::ArgAction::Count, display_order = 901)]
     pub(crate) verbose: u8,
 
