@@ -235,7 +235,8 @@ pub(super) fn page(
     let names = listed(&Vec::from_iter(processes), 3);
     let lead = if names.is_empty() { names } else { format!("{names}. ") };
     rest.prose(0, "", Tone::Plain, &(lead + &verdicts::totals(&survey.report)));
-    if rows.iter().any(|row| row.verdict == ScanVerdict::Patched) {
+    // A process may have a patch that no agent would apply again.
+    if survey.updates.iter().flat_map(|finding| finding.fates.values()).any(|fate| *fate == Fate::Live) {
         rest.prose(
             0,
             "",
