@@ -28,6 +28,30 @@ pub struct UpstreamTest {
     pub after: TestOutcome,
 }
 
+/// What shows that a port has the whole fix.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", tag = "state", content = "why")]
+pub enum Confirmation {
+    /// The code that the vulnerable functions reach equals that of the fixed release.
+    SameCode,
+    /// This test of upstream fails without the port, and passes with it.
+    Test(String),
+    /// Its shipped recipe has a probe that fails without the port, and passes with it.
+    Probe,
+    /// Nothing does. The text names what differs from the fixed release.
+    Unconfirmed(String),
+}
+
+/// How a port compares with upstream's releases.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PortReview {
+    /// The comparison with the fixed release.
+    pub confirmation: Confirmation,
+    /// The patched functions and their callees that upstream has changed again, by the newest release of the line.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub later_changes: BTreeMap<String, Vec<String>>,
+}
+
 /// The tests of each ported fix, by the id of its vulnerability.
 pub type UpstreamTests = BTreeMap<String, Vec<UpstreamTest>>;
 

@@ -24,7 +24,7 @@ use suture_builder::series::Verdict;
 use suture_builder::{Coverage, PackageFile, Pair, Shipped, Stage};
 use suture_fleet_api::software::Component;
 use suture_proposal::update::Fate;
-use suture_proposal::upstream::UpstreamTest;
+use suture_proposal::upstream::{PortReview, UpstreamTest};
 
 pub use self::request::{Package, PackageFix, Project, ProjectFix, Request, Subject, single_patch};
 pub use self::witnesses::obstacles;
@@ -58,6 +58,8 @@ pub struct Ported {
     pub draft: Option<Take>,
     /// If so, the results of the tests that come with it.
     pub tests: Vec<UpstreamTest>,
+    /// How its port compares with upstream. An open fix has this only if a port could be taken unconfirmed.
+    pub review: Option<PortReview>,
     /// Whether it stays open for a reason that may pass, such as a failed download.
     pub may_be_transient: bool,
     /// The old functions in which a goroutine may stay without lacking this fix.

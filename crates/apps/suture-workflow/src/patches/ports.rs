@@ -46,7 +46,7 @@ impl Maker<'_> {
             evidence.taken.extend(steps.iter().copied().cloned());
             evidence.is_ported = true;
         }
-        for ((step, id), Ported { fate, draft, tests, may_be_transient, unrelated }) in
+        for ((step, id), Ported { fate, draft, tests, may_be_transient, unrelated, .. }) in
             tried.into_iter().zip(results)
         {
             evidence.is_conclusive &= !may_be_transient;

@@ -39,6 +39,9 @@ pub struct FixLocation {
     /// The recipe for the running version. It takes the place of all other sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<Recipe>,
+    /// Whether the user takes a port that can't be confirmed, if there is no other.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub takes_unconfirmed: bool,
 }
 
 impl FixLocation {

@@ -103,7 +103,7 @@ impl Trials<'_> {
             };
             let may_be_transient =
                 matches!(fate, Fate::Open(_)) && (had_transient_failure || self.fixes.lacks_source(fix));
-            Ported { fate, draft, tests: tests.unwrap_or_default(), may_be_transient, unrelated }
+            Ported { fate, draft, tests: tests.unwrap_or_default(), review: None, may_be_transient, unrelated }
         };
         let results = self.fixes.states().into_iter().enumerate().map(result).collect();
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
