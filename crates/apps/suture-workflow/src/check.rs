@@ -17,7 +17,7 @@ use suture_host::{Failure, files};
 use suture_os::files::directory_of;
 use suture_proposal::Authorship;
 use suture_proposal::bundle::Made;
-use suture_proposal::update::{Fate, Step, Target, Update};
+use suture_proposal::update::{FixStatus, Step, Target, Update};
 use suture_rehearsal::Settings;
 use toml::Table;
 
@@ -62,7 +62,7 @@ pub fn run(
     let update = update(all.iter().map(|(.., recipe)| recipe), running)?;
     let made = Maker { supply, marks: None, local: &[], is_reviewed: false, voice }.make(&update)?;
     let check = |(path, settings, Recipe { advisory, .. }): (&PathBuf, _, _)| {
-        let failure = if let Some(Fate::Open(why)) = made.fates.get(&advisory) {
+        let failure = if let Some(FixStatus::Open(why)) = made.fates.get(&advisory) {
             Some(why.clone())
         } else {
             voice.step(&format!("probing {advisory}"));

@@ -19,7 +19,7 @@ use suture_host::listing::fixes::{self, Fix};
 use suture_host::software::{self, Running};
 use suture_host::trust::trust_dir;
 use suture_proposal::restart::Rebuild;
-use suture_proposal::update::{Fate, Fates, Target, Update, merge};
+use suture_proposal::update::{FixStatus, FixStatuses, Target, Update, merge};
 use suture_proposal::upstream::UpstreamTests;
 
 pub use self::installed::undo as undo_restarts;
@@ -100,7 +100,7 @@ pub struct Finding {
     /// The packages of this machine to upgrade.
     pub packages: BTreeSet<String>,
     /// What has become of its vulnerabilities. Those that are missing have yet to be built.
-    pub fates: Fates,
+    pub fates: FixStatuses,
     /// Why an earlier build has left open some of those that have yet to be built.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub refused_before: Reasons,
@@ -133,20 +133,20 @@ impl Finding {
     }
 
     /// Lets the processes overrule the records. `unprotected` is the fate of a patch that a process doesn't run.
-    fn follow(&mut self, report: &Report, unprotected: Option<&Fate>) {
+    fn follow(&mut self, report: &Report, unprotected: Option<&FixStatus>) {
         let mut worst = BTreeMap::new();
         for row in report.verdicts.iter().filter(|row| self.explains(row)) {
             worst.entry(&row.id).or_insert(row);
         }
         for (id, row) in worst {
             let fate = match (&row.verdict, self.fates.remove(id)) {
-                (ScanVerdict::Patched, _) => Some(Fate::Live),
-                (ScanVerdict::NotAffected(_), _) => Some(Fate::NotInProgram),
+                (ScanVerdict::Patched, _) => Some(FixStatus::Live),
+                (ScanVerdict::NotAffected(_), _) => Some(FixStatus::NotInProgram),
                 (ScanVerdict::Accepted(accepted), _) => {
-                    Some(Fate::Open(format!("accepted: {}", accepted.reason)))
+                    Some(FixStatus::Open(format!("accepted: {}", accepted.reason)))
                 }
-                _ if row.obstacle.is_some() => row.evidence_text().map(Fate::Open),
-                (_, Some(Fate::Live | Fate::NotInProgram)) => unprotected.cloned(),
+                _ if row.obstacle.is_some() => row.evidence_text().map(FixStatus::Open),
+                (_, Some(FixStatus::Live | FixStatus::NotInProgram)) => unprotected.cloned(),
                 (_, recorded) => recorded,
             };
             self.fates.extend(fate.map(|fate| (id.clone(), fate)));
@@ -290,7 +290,7 @@ impl Request<'_> {
             let mut finding = self.finding(update, &survey.running, &keeper);
             finding.follow(&survey.report, None);
             if keeper.neglects(&finding.update) {
-                finding.fates.retain(|_, fate| *fate != Fate::Live);
+                finding.fates.retain(|_, fate| *fate != FixStatus::Live);
             }
             for row in survey.report.verdicts.iter_mut().filter(|row| row.verdict == ScanVerdict::Open) {
                 if finding.explains(row) && !finding.fates.contains_key(&row.id) {
@@ -348,11 +348,13 @@ impl Request<'_> {
         {
             match unsupported_go(target, running).or(obstacle(target, step, self.supply)).or(grouped.clone())
             {
-                Some(why) => merge(&mut finding.fates, step.all(&Fate::Open(why))),
+                Some(why) => merge(&mut finding.fates, step.all(&FixStatus::Open(why))),
                 None => {
                     for id in &step.holes {
                         match step.needs_restart(id) {
-                            Some(why) => merge(&mut finding.fates, [(id.clone(), Fate::Open(why))].into()),
+                            Some(why) => {
+                                merge(&mut finding.fates, [(id.clone(), FixStatus::Open(why))].into())
+                            }
                             None => tried.extend([id.clone()]),
                         }
                     }
@@ -364,11 +366,14 @@ impl Request<'_> {
         if let Some(fates) = keeper.in_force(&finding.update, finding.processes.values().flatten()) {
             finding.fates = fates;
             let known = finding.records.conclusive().filter(|_| !self.again);
-            for id in
-                tried.iter().filter(|id| matches!(kept.and_then(|kept| kept.get(*id)), Some(Fate::Open(_))))
+            for id in tried
+                .iter()
+                .filter(|id| matches!(kept.and_then(|kept| kept.get(*id)), Some(FixStatus::Open(_))))
             {
                 match known.as_ref().map(|known| known.get(id)) {
-                    Some(Some(open @ Fate::Open(_))) => drop(finding.fates.insert(id.clone(), open.clone())),
+                    Some(Some(open @ FixStatus::Open(_))) => {
+                        drop(finding.fates.insert(id.clone(), open.clone()))
+                    }
                     Some(_) => {}
                     None if self.restarts && !self.again && finding.records.has_same_inputs() => {}
                     None => {
@@ -383,7 +388,7 @@ impl Request<'_> {
         } else if !tried.is_empty() && kept.is_none() {
             finding.missing_tools = MissingTools::to_build(&finding.update, self.supply);
             if let Some(why) = finding.missing_tools.obstacle() {
-                finding.fates.extend(tried.into_iter().map(|id| (id, Fate::Open(why.clone()))));
+                finding.fates.extend(tried.into_iter().map(|id| (id, FixStatus::Open(why.clone()))));
             }
         }
         finding

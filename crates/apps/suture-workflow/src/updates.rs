@@ -10,7 +10,7 @@ use suture_host::pipeline::{Outcome, Subject};
 use suture_host::{Failure, files};
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::restart::{Constraints, Planner};
-use suture_proposal::update::{Fate, Fates, Target, Update};
+use suture_proposal::update::{FixStatus, FixStatuses, Target, Update};
 
 use crate::ecosystems::Job;
 use crate::machine::{long_way, scratch};
@@ -33,7 +33,7 @@ pub(crate) struct Remade {
 
 impl Remade {
     fn improves_on(&self, other: &Self) -> bool {
-        let mut closed = other.made.fates.iter().filter(|(_, fate)| **fate == Fate::Restart);
+        let mut closed = other.made.fates.iter().filter(|(_, fate)| **fate == FixStatus::Restart);
         self.update.introduces.len() < other.update.introduces.len()
             && closed.all(|(id, fate)| self.made.fates.get(id) == Some(fate))
     }
@@ -101,7 +101,7 @@ impl Maker<'_> {
     }
 
     /// Makes the update of a proposal again.
-    pub(crate) fn restart_again(&self, update: &Update, fates: &Fates) -> Result<Remade, Failure> {
+    pub(crate) fn restart_again(&self, update: &Update, fates: &FixStatuses) -> Result<Remade, Failure> {
         match self.pack(update, &[])? {
             (Packed::Written(files), bytes) => self.judge(update.clone(), fates.clone(), files, bytes),
             (Packed::Rejected(mut changes), _) => {
@@ -158,7 +158,7 @@ impl Maker<'_> {
     fn judge(
         &self,
         mut update: Update,
-        mut fates: Fates,
+        mut fates: FixStatuses,
         files: Vec<LoadedFile>,
         bytes: Vec<u8>,
     ) -> Result<Remade, Failure> {
@@ -173,9 +173,9 @@ impl Maker<'_> {
         let mut remedies = Vec::new();
         for finding in findings.filter(|finding| !matches!(finding.impact, Impact::NotAffected(_))) {
             match fates.get_mut(&finding.id) {
-                Some(Fate::Open(_)) => {}
+                Some(FixStatus::Open(_)) => {}
                 Some(fate) => {
-                    *fate = Fate::Open(format!(
+                    *fate = FixStatus::Open(format!(
                         "{} {} has it too",
                         finding.component.name, finding.component.version
                     ));
@@ -198,7 +198,7 @@ impl Maker<'_> {
             ..Origin::default()
         };
         let mut closed = fates.clone();
-        closed.retain(|_, fate| *fate == Fate::Restart);
+        closed.retain(|_, fate| *fate == FixStatus::Restart);
         let delta = Delta { bytes, facts, fixed_build: None, origin, diff: String::new(), fates: closed };
         Ok(Remade {
             update,

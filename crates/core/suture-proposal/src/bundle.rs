@@ -11,7 +11,7 @@ use suture_fleet_api::software::Component;
 
 use crate::answers::{Authorship, derive};
 use crate::plan::Plan;
-use crate::update::{Fate, Fates, Update};
+use crate::update::{FixStatus, FixStatuses, Update};
 use crate::upstream::UpstreamTests;
 
 const RECORD: &str = "documents/proposal.json";
@@ -28,7 +28,7 @@ pub struct Made {
     /// One for each build that changes.
     pub deltas: Vec<Delta>,
     /// What becomes of each vulnerability.
-    pub fates: Fates,
+    pub fates: FixStatuses,
     /// The component versions that the deltas bring in, including dependencies that were raised on the way.
     pub raised: Vec<Component>,
     /// The same by the build-id of each delta.
@@ -55,7 +55,7 @@ pub struct Delta {
     /// The change of its source.
     pub diff: String,
     /// What it does about each vulnerability.
-    pub fates: Fates,
+    pub fates: FixStatuses,
 }
 
 /// `proposal.json`: all that a reviewer needs to repeat the builds.
@@ -67,7 +67,7 @@ pub struct Record {
     /// The names in which the twins may differ from the shipped programs.
     pub accepted: Vec<String>,
     /// What came of it.
-    pub fates: Fates,
+    pub fates: FixStatuses,
     /// The component versions that the deltas bring in, including dependencies that were raised on the way.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub raised: Vec<Component>,
@@ -128,8 +128,8 @@ impl Made {
     }
 
     /// Whether its patch closes a vulnerability that one with these fates doesn't.
-    pub fn closes_more_than(&self, earlier: &Fates) -> bool {
-        self.fates.iter().any(|(id, fate)| *fate == Fate::Live && earlier.get(id) != Some(fate))
+    pub fn closes_more_than(&self, earlier: &FixStatuses) -> bool {
+        self.fates.iter().any(|(id, fate)| *fate == FixStatus::Live && earlier.get(id) != Some(fate))
     }
 
     /// The changes of the source, each once.
@@ -144,13 +144,13 @@ impl Made {
 
     /// The CVE and GHSA ids that its deltas close, and those that they leave open.
     pub fn closed_and_open(&self) -> [Vec<String>; 2] {
-        let mut fates = Fates::new();
+        let mut fates = FixStatuses::new();
         self.deltas.iter().for_each(|delta| crate::update::merge(&mut fates, delta.fates.clone()));
-        fates.retain(|id, fate| *fate != Fate::NotInProgram && id.parse::<VulnerabilityId>().is_ok());
+        fates.retain(|id, fate| *fate != FixStatus::NotInProgram && id.parse::<VulnerabilityId>().is_ok());
         [true, false].map(|is_closed| {
             fates
                 .iter()
-                .filter(|(_, fate)| matches!(fate, Fate::Live | Fate::Restart) == is_closed)
+                .filter(|(_, fate)| matches!(fate, FixStatus::Live | FixStatus::Restart) == is_closed)
                 .map(|(id, _)| id.clone())
                 .collect()
         })
@@ -247,8 +247,9 @@ impl Opened {
     pub fn difference(&self, made: &Made) -> Option<String> {
         let is_made = |facts: &&Facts| made.deltas.iter().any(|own| own.facts.id == facts.id);
         let ([closed, _], claimed) = (made.closed_and_open(), &self.dossier.answers.case.vulnerabilities);
-        let is_hidden = |(id, fate): &(&String, &Fate)| {
-            matches!(fate, Fate::Open(_)) && !matches!(self.record.fates.get(*id), Some(Fate::Open(_)))
+        let is_hidden = |(id, fate): &(&String, &FixStatus)| {
+            matches!(fate, FixStatus::Open(_))
+                && !matches!(self.record.fates.get(*id), Some(FixStatus::Open(_)))
         };
         let is_recorded = |raised: &Component| {
             let mut versions = self
@@ -260,7 +261,7 @@ impl Opened {
             self.record.raised.contains(raised)
                 || versions.any(|to| to.trim_start_matches('v') == raised.version.trim_start_matches('v'))
         };
-        if let Some((id, Fate::Open(why))) = made.fates.iter().find(is_hidden) {
+        if let Some((id, FixStatus::Open(why))) = made.fates.iter().find(is_hidden) {
             Some(format!("{id} stays open here: {why}"))
         } else if let Some(facts) = self.facts.iter().find(|facts| !is_made(facts)) {
             Some(format!("the delta for {} is not what the published update gives", facts.program))

@@ -12,7 +12,7 @@ use suture_text::page::listed;
 
 use crate::advisories::Advisories;
 use crate::consensus;
-use crate::update::{Fate, Fates, Step, Target, Update, merge};
+use crate::update::{FixStatus, FixStatuses, Step, Target, Update, merge};
 
 /// The ecosystems that have full updates. A service gets one update for each.
 pub const ECOSYSTEMS: [Ecosystem; 3] = [Ecosystem::Go, Ecosystem::Maven, Ecosystem::Debian];
@@ -61,7 +61,7 @@ struct Change<'a> {
     file: &'a LoadedFile,
     from: Component,
     to: Option<String>,
-    fates: Fates,
+    fates: FixStatuses,
 }
 
 /// The first two numbers of a version.
@@ -87,15 +87,15 @@ pub fn is_of(subject: &str, daemon: &str) -> bool {
 
 impl<'a> Planner<'a> {
     /// The update, which has no targets if it would close nothing, and the fates of the ecosystem's vulnerabilities.
-    pub fn plan(&self, constraints: &Constraints) -> (Update, Fates) {
+    pub fn plan(&self, constraints: &Constraints) -> (Update, FixStatuses) {
         let families = match self.ecosystem {
             Ecosystem::Debian => self.packages(constraints),
             Ecosystem::Maven => self.jars(constraints),
             _ => self.service.files.iter().map(|file| self.modules(file, constraints)).collect(),
         };
-        let (mut targets, mut all) = (BTreeMap::new(), Fates::new());
+        let (mut targets, mut all) = (BTreeMap::new(), FixStatuses::new());
         for family in families {
-            let mut fates = Fates::new();
+            let mut fates = FixStatuses::new();
             for change in &family {
                 merge(&mut fates, change.fates.clone());
             }
@@ -107,8 +107,8 @@ impl<'a> Planner<'a> {
             {
                 fates
                     .values_mut()
-                    .filter(|fate| **fate == Fate::Restart)
-                    .for_each(|fate| *fate = Fate::Open(why.clone()));
+                    .filter(|fate| **fate == FixStatus::Restart)
+                    .for_each(|fate| *fate = FixStatus::Open(why.clone()));
                 fates.retain(|id, _| !self.patched.contains(id));
             } else {
                 for Change { file, from, to, fates } in
@@ -118,7 +118,7 @@ impl<'a> Planner<'a> {
                         || Target { path: file.path.clone(), build: file.build.clone(), steps: Vec::new() };
                     let holes = fates
                         .into_iter()
-                        .filter(|(_, fate)| *fate == Fate::Restart)
+                        .filter(|(_, fate)| *fate == FixStatus::Restart)
                         .map(|(id, _)| id)
                         .collect();
                     targets.entry(&file.build).or_insert_with(blank).steps.push(Step {
@@ -135,19 +135,21 @@ impl<'a> Planner<'a> {
     }
 
     /// Whether an update with these fates is worth a restart.
-    pub fn closes_any(&self, fates: &Fates) -> bool {
-        self.open.iter().any(|id| fates.get(id) == Some(&Fate::Restart))
+    pub fn closes_any(&self, fates: &FixStatuses) -> bool {
+        self.open.iter().any(|id| fates.get(id) == Some(&FixStatus::Restart))
     }
 
     /// Why replaced files with these fates would be worse off than with their live patches.
-    pub fn loss(&self, fates: &Fates) -> Option<String> {
+    pub fn loss(&self, fates: &FixStatuses) -> Option<String> {
         self.patched.iter().find_map(|id| match fates.get(id)? {
-            Fate::Open(why) => Some(format!("the new version would lose the live patch for {id}: {why}")),
+            FixStatus::Open(why) => {
+                Some(format!("the new version would lose the live patch for {id}: {why}"))
+            }
             _ => None,
         })
     }
 
-    fn described(&self, targets: Vec<Target>, fates: &Fates) -> Update {
+    fn described(&self, targets: Vec<Target>, fates: &FixStatuses) -> Update {
         let steps = || targets.iter().flat_map(|target| &target.steps);
         let version = |step: &Step| {
             format!(
@@ -181,7 +183,7 @@ impl<'a> Planner<'a> {
             let step = target.steps.first().filter(|step| step.from.ecosystem == Ecosystem::Debian)?;
             let file = self.service.files.iter().find(|file| file.build == target.build)?;
             let refusal = constraints.rejected.get(&(step.from.clone(), step.to.clone()?));
-            let fates = step.all(&refusal.cloned().map_or(Fate::Restart, Fate::Open));
+            let fates = step.all(&refusal.cloned().map_or(FixStatus::Restart, FixStatus::Open));
             Some(Change {
                 file,
                 from: step.from.clone(),
@@ -258,12 +260,14 @@ impl<'a> Planner<'a> {
             let to = to.clone().filter(|_| refusal.is_none());
             let left = self.affecting(file, from, to.as_ref());
             let fate = |id: &String| match left.get(id) {
-                None => Fate::Restart,
+                None => FixStatus::Restart,
                 Some(fix) => {
                     let why = fix
                         .as_ref()
                         .and_then(|fix| self.obstacle(file, from, fix, constraints).or(refusal.clone()));
-                    Fate::Open(why.unwrap_or_else(|| format!("no version of {} has a fix yet", from.name)))
+                    FixStatus::Open(
+                        why.unwrap_or_else(|| format!("no version of {} has a fix yet", from.name)),
+                    )
                 }
             };
             let fates = self.affecting(file, from, None).keys().map(|id| (id.clone(), fate(id))).collect();

@@ -11,7 +11,7 @@ use suture_trust::{Digest, Predicate, Probed, Statement, TrustRoot};
 use crate::answers::{UNKNOWN_CLASS, basis};
 use crate::bundle::{Opened, Record};
 use crate::plan::Plan;
-use crate::update::{Fate, Target};
+use crate::update::{FixStatus, Target};
 use crate::upstream::sentences;
 
 type Rows = Vec<(Basis, String)>;
@@ -67,14 +67,14 @@ fn holes(
         let builds = facts.iter().map(|facts| &facts.old_build_id);
         PatchEvidence::of_probe(probed.covers(builds, id)).words().to_owned()
     };
-    let line = |(id, fate): (&String, &Fate)| {
+    let line = |(id, fate): (&String, &FixStatus)| {
         let hole = update.holes.get(id).cloned().unwrap_or_default();
         let severity = if hole.severity.is_empty() { String::new() } else { format!(" ({})", hole.severity) };
         match fate {
-            Fate::Live => format!("{id} goes live{severity}: {}; {}", hole.title, evidence(id)),
-            Fate::Restart => format!("{id} is closed BY A RESTART{severity}: {}", hole.title),
-            Fate::Open(why) => format!("{id} STAYS OPEN{severity}: {why}"),
-            Fate::NotInProgram => format!("{id} is not in the code that runs"),
+            FixStatus::Live => format!("{id} goes live{severity}: {}; {}", hole.title, evidence(id)),
+            FixStatus::Restart => format!("{id} is closed BY A RESTART{severity}: {}", hole.title),
+            FixStatus::Open(why) => format!("{id} STAYS OPEN{severity}: {why}"),
+            FixStatus::NotInProgram => format!("{id} is not in the code that runs"),
         }
     };
     let introduced = update
@@ -93,8 +93,10 @@ fn builds(Opened { record: Record { update, accepted, fates, .. }, diff, .. }: &
             format!("{} {} to {}, for {}", step.from.name, step.from.version, step.to.as_ref()?, target.path),
         ))
     });
-    let live =
-        update.steps().flat_map(|step| &step.fixes).filter(|(id, _)| fates.get(*id) == Some(&Fate::Live));
+    let live = update
+        .steps()
+        .flat_map(|step| &step.fixes)
+        .filter(|(id, _)| fates.get(*id) == Some(&FixStatus::Live));
     steps
         .chain(live.filter_map(|(id, fix)| Some(recipe(id, fix.recipe.as_ref()?))).flatten())
         .chain(accepted.iter().map(|name| {

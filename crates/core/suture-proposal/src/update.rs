@@ -66,7 +66,7 @@ pub struct PortInputs {
 /// What becomes of a vulnerability, from the best to the worst.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "state", content = "why")]
-pub enum Fate {
+pub enum FixStatus {
     /// Its fix changes no code that runs.
     NotInProgram,
     /// The patch closes it.
@@ -78,20 +78,22 @@ pub enum Fate {
 }
 
 /// The fates by the ids of vulnerabilities.
-pub type Fates = BTreeMap<String, Fate>;
+pub type FixStatuses = BTreeMap<String, FixStatus>;
 
 /// Keeps the worse fate of each vulnerability.
-pub fn merge(all: &mut Fates, more: Fates) {
+pub fn merge(all: &mut FixStatuses, more: FixStatuses) {
     for (id, fate) in more {
-        let known = all.entry(id).or_insert(Fate::NotInProgram);
+        let known = all.entry(id).or_insert(FixStatus::NotInProgram);
         *known = fate.max(known.clone());
     }
 }
 
 /// A vulnerability that goes live in one of these files and not in another. Half of a fix may do harm.
-pub fn halved<'a>(files: &[&'a Fates]) -> Option<(&'a String, &'a String)> {
+pub fn halved<'a>(files: &[&'a FixStatuses]) -> Option<(&'a String, &'a String)> {
     files.iter().copied().flatten().find_map(|(id, fate)| match fate {
-        Fate::Open(why) if files.iter().any(|other| other.get(id) == Some(&Fate::Live)) => Some((id, why)),
+        FixStatus::Open(why) if files.iter().any(|other| other.get(id) == Some(&FixStatus::Live)) => {
+            Some((id, why))
+        }
         _ => None,
     })
 }
@@ -99,14 +101,14 @@ pub fn halved<'a>(files: &[&'a Fates]) -> Option<(&'a String, &'a String)> {
 /// The value of `LoadedFile::ported` for a build that has the patches of these updates.
 pub fn ported<'a>(
     build: &str,
-    patches: impl Iterator<Item = (&'a Update, &'a Fates)>,
+    patches: impl Iterator<Item = (&'a Update, &'a FixStatuses)>,
 ) -> BTreeMap<String, BTreeSet<Component>> {
     let mut all = BTreeMap::<_, BTreeSet<_>>::new();
     for (update, fates) in patches {
         let steps =
             update.targets.iter().filter(|target| target.build == build).flat_map(|target| &target.steps);
         for step in steps.filter(|step| step.is_ported()) {
-            for (id, fix) in step.fixes.iter().filter(|(id, _)| fates.get(*id) == Some(&Fate::Live)) {
+            for (id, fix) in step.fixes.iter().filter(|(id, _)| fates.get(*id) == Some(&FixStatus::Live)) {
                 let version = fix.release.as_ref().unwrap_or(&fix.version).clone();
                 all.entry(id.clone()).or_default().insert(Component { version, ..step.from.clone() });
             }
@@ -274,7 +276,7 @@ impl Step {
     }
 
     /// The same fate for all of its vulnerabilities.
-    pub fn all(&self, fate: &Fate) -> Fates {
+    pub fn all(&self, fate: &FixStatus) -> FixStatuses {
         self.holes.iter().map(|id| (id.clone(), fate.clone())).collect()
     }
 

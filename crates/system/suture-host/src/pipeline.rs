@@ -23,7 +23,7 @@ use suture_advisory::recipe::Take;
 use suture_builder::series::Verdict;
 use suture_builder::{Coverage, PackageFile, Pair, Shipped, Stage};
 use suture_fleet_api::software::Component;
-use suture_proposal::update::Fate;
+use suture_proposal::update::FixStatus;
 use suture_proposal::upstream::{PortReview, UpstreamTest};
 
 pub use self::request::{Package, PackageFix, Project, ProjectFix, Request, Subject, single_patch};
@@ -53,7 +53,7 @@ pub enum Outcome {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Ported {
     /// Whether it goes live.
-    pub fate: Fate,
+    pub status: FixStatus,
     /// If not, the start of a recipe.
     pub draft: Option<Take>,
     /// If so, the results of the tests that come with it.

@@ -2,7 +2,7 @@
 
 use suture_fleet_api::scan::ScanVerdict;
 use suture_host::Failure;
-use suture_proposal::update::Fate;
+use suture_proposal::update::FixStatus;
 use suture_proposal::{Authorship, marks};
 use suture_trust::Probed;
 
@@ -40,8 +40,10 @@ impl Request<'_> {
                 finding.records.remember(update, &made);
                 finding.tests.clone_from(&made.tests);
                 if let Some((bundle, fates)) = kept.filter(|(_, fates)| !made.closes_more_than(fates)) {
-                    let newer = |(id, fate): (String, Fate)| match (made.fates.get(&id), fate) {
-                        (Some(Fate::Open(why)), Fate::Open(_)) => (id, Fate::Open(why.clone())),
+                    let newer = |(id, fate): (String, FixStatus)| match (made.fates.get(&id), fate) {
+                        (Some(FixStatus::Open(why)), FixStatus::Open(_)) => {
+                            (id, FixStatus::Open(why.clone()))
+                        }
                         (_, fate) => (id, fate),
                     };
                     break 'made (bundle, fates.into_iter().map(newer).collect());
@@ -53,7 +55,7 @@ impl Request<'_> {
                 let is_lost = |row: &&Row| {
                     row.verdict == ScanVerdict::Patched
                         && finding.explains(row)
-                        && matches!(made.fates.get(&row.id), Some(Fate::Open(_)))
+                        && matches!(made.fates.get(&row.id), Some(FixStatus::Open(_)))
                 };
                 if let Some(Row { id, .. }) = survey.report.verdicts.iter().find(is_lost) {
                     let why = format!("its patch would replace the one for {id}, and leave that open");
@@ -83,8 +85,9 @@ impl Request<'_> {
         }
         survey.running = survey.scope.running()?;
         survey.look(self.supply, Data::Cached, voice)?;
-        let unprotected =
-            Fate::Open("a process still runs the vulnerable code; `suture ps` shows its patches".to_owned());
+        let unprotected = FixStatus::Open(
+            "a process still runs the vulnerable code; `suture ps` shows its patches".to_owned(),
+        );
         for finding in &mut survey.updates {
             finding.follow(&survey.report, Some(&unprotected));
         }

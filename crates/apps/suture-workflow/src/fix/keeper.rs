@@ -12,7 +12,7 @@ use suture_node::StateDirectory;
 use suture_patch::PatchState;
 use suture_proposal::bundle::{Opened, Record};
 use suture_proposal::daemons::{Daemon, rule, written};
-use suture_proposal::update::{Fate, Fates, Update};
+use suture_proposal::update::{FixStatus, FixStatuses, Update};
 use suture_proposal::upstream::UpstreamTests;
 use suture_trust::Probed;
 use toml::{Table, Value};
@@ -98,14 +98,14 @@ impl Kept {
 
     /// Whether the agent switches from it to a newer patch in one step. It does so only if no fix seems to get lost.
     fn yields_to(&self, newer: &Opened) -> bool {
-        let mut closed = self.record.fates.iter().filter(|(_, fate)| **fate == Fate::Live);
+        let mut closed = self.record.fates.iter().filter(|(_, fate)| **fate == FixStatus::Live);
         self.replaced.is_subset(&replaced(newer))
             && closed.all(|(id, fate)| newer.record.fates.get(id) == Some(fate))
     }
 
     /// Names only the vulnerabilities that the patch closes.
     fn title(&self) -> String {
-        let live = self.record.fates.iter().filter(|(_, fate)| **fate == Fate::Live);
+        let live = self.record.fates.iter().filter(|(_, fate)| **fate == FixStatus::Live);
         let ids: Vec<_> = live.map(|(id, _)| id.clone()).collect();
         format!("{} for {}", self.record.update.subject, suture_text::page::listed(&ids, 2))
     }
@@ -227,7 +227,7 @@ impl Keeper {
     }
 
     /// What the build of the kept patch has done about the vulnerabilities of an update.
-    pub(super) fn fates_of(&self, update: &Update) -> Option<&Fates> {
+    pub(super) fn fates_of(&self, update: &Update) -> Option<&FixStatuses> {
         self.covering(update).map(|kept| &kept.record.fates)
     }
 
@@ -237,7 +237,7 @@ impl Keeper {
     }
 
     /// The bundle of an update that has been built before.
-    pub(super) fn bundle_for(&self, update: &Update) -> Option<(Vec<u8>, Fates)> {
+    pub(super) fn bundle_for(&self, update: &Update) -> Option<(Vec<u8>, FixStatuses)> {
         self.covering(update).map(|kept| (kept.bundle.clone(), kept.record.fates.clone()))
     }
 
@@ -246,7 +246,7 @@ impl Keeper {
         &self,
         update: &Update,
         pids: impl IntoIterator<Item = &'a i32>,
-    ) -> Option<Fates> {
+    ) -> Option<FixStatuses> {
         let kept = self.covering(update)?;
         let audience = kept.audience();
         pids.into_iter().all(|pid| audience.has(*pid)).then_some(())?;
@@ -425,12 +425,12 @@ impl Keeper {
 }
 
 /// The fates of a patch that the processes don't run, for the reason `refusal`.
-pub(super) fn settled(mut fates: Fates, refusal: Option<&str>) -> Fates {
+pub(super) fn settled(mut fates: FixStatuses, refusal: Option<&str>) -> FixStatuses {
     if let Some(why) = refusal {
         fates
             .values_mut()
-            .filter(|fate| **fate == Fate::Live)
-            .for_each(|fate| *fate = Fate::Open(why.to_owned()));
+            .filter(|fate| **fate == FixStatus::Live)
+            .for_each(|fate| *fate = FixStatus::Open(why.to_owned()));
     }
     fates
 }

@@ -10,7 +10,7 @@ use suture_host::software::{self, Running};
 use suture_host::{Failure, processes};
 use suture_proposal::daemons::{rule, update_key};
 use suture_proposal::restart::{Constraints, ECOSYSTEMS, Planner, daemon};
-use suture_proposal::update::{Fate, Fates, Update};
+use suture_proposal::update::{FixStatus, FixStatuses, Update};
 use suture_proposal::{Authorship, marks};
 use toml::Table;
 
@@ -33,7 +33,7 @@ pub struct Restart {
     /// The new versions. It has no targets if none closes anything.
     pub update: Update,
     /// What it does about each open vulnerability.
-    pub fates: Fates,
+    pub fates: FixStatuses,
     /// Why only its probation has judged the new version, if so.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_rehearsed: Option<String>,
@@ -57,7 +57,7 @@ pub enum RestartState {
 }
 
 impl Restart {
-    fn new(running: &Running, planner: &Planner<'_>, (update, mut fates): (Update, Fates)) -> Self {
+    fn new(running: &Running, planner: &Planner<'_>, (update, mut fates): (Update, FixStatuses)) -> Self {
         fates.retain(|id, _| planner.open.contains(id));
         let state = if update.targets.is_empty() { RestartState::Useless } else { RestartState::Offered };
         Self {
@@ -252,11 +252,11 @@ impl Survey {
             if done.iter().all(|restart| restart.update.builds().is_disjoint(&finding.update.builds())) {
                 continue;
             }
-            for (id, fate) in finding.fates.iter_mut().filter(|(_, fate)| **fate != Fate::NotInProgram) {
+            for (id, fate) in finding.fates.iter_mut().filter(|(_, fate)| **fate != FixStatus::NotInProgram) {
                 match self.report.verdicts.iter().find(|row| row.id == *id).map(|row| &row.verdict) {
-                    None | Some(ScanVerdict::NotAffected(_)) => *fate = Fate::Restart,
-                    Some(ScanVerdict::Open) if *fate == Fate::Live => {
-                        *fate = Fate::Open("the restarted process has no patch for it".to_owned());
+                    None | Some(ScanVerdict::NotAffected(_)) => *fate = FixStatus::Restart,
+                    Some(ScanVerdict::Open) if *fate == FixStatus::Live => {
+                        *fate = FixStatus::Open("the restarted process has no patch for it".to_owned());
                     }
                     Some(_) => {}
                 }

@@ -13,7 +13,7 @@ use suture_host::{Failure, files, processes, software};
 use suture_node::DepartingNode;
 use suture_patch::PatchState;
 use suture_proposal::bundle::Opened;
-use suture_proposal::update::Fate;
+use suture_proposal::update::FixStatus;
 use suture_text::page::listed;
 
 use super::{Obstacle, node_state};
@@ -96,8 +96,10 @@ impl Protection {
         // A dossier has only the ids of CVE and GHSA, and its title also names those that stay open.
         if let Ok(Opened { record, .. }) = Opened::read(&bytes) {
             title = Some(format!("{} {}", record.update.subject, record.update.to));
-            let closed =
-                record.fates.into_iter().filter(|(_, fate)| matches!(fate, Fate::Live | Fate::Restart));
+            let closed = record
+                .fates
+                .into_iter()
+                .filter(|(_, fate)| matches!(fate, FixStatus::Live | FixStatus::Restart));
             vulnerabilities.extend(closed.map(|(id, _)| id));
         }
         let described = Self { title: title.unwrap_or(unknown.title), vulnerabilities, ..Self::default() };

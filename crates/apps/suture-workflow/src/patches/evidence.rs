@@ -8,7 +8,7 @@ use suture_builder::{Coverage, PackageFile};
 use suture_fleet_api::software::Component;
 use suture_host::pipeline::Outcome;
 use suture_proposal::bundle::{Delta, Made};
-use suture_proposal::update::{Fate, Fates, Step, Target, halved, merge};
+use suture_proposal::update::{FixStatus, FixStatuses, Step, Target, halved, merge};
 use suture_proposal::upstream::UpstreamTests;
 
 const NO_VERDICT: &str = "the build has given no verdict";
@@ -31,11 +31,11 @@ pub(super) struct Evidence<'t> {
     /// Whether nothing has failed that may work another time, such as a download.
     pub(super) is_conclusive: bool,
     /// The results for the code of this file alone.
-    code: Fates,
+    code: FixStatuses,
     /// The vulnerabilities whose fix may also be outside any code that is compared.
-    incomplete: Fates,
+    incomplete: FixStatuses,
     /// Those that stay open unless another file has their fix, because an unchanged build proves nothing for them.
-    unproven: Fates,
+    unproven: FixStatuses,
     /// The libraries that may have another part of a fix.
     libraries: BTreeMap<String, Vec<PackageFile>>,
 }
@@ -62,13 +62,13 @@ impl<'t> Evidence<'t> {
     }
 
     /// A file that was not built.
-    pub(super) fn skipped(target: &'t Target, fate: &Fate) -> Self {
+    pub(super) fn skipped(target: &'t Target, fate: &FixStatus) -> Self {
         Self { code: target.steps.iter().flat_map(|step| step.all(fate)).collect(), ..Self::new(target) }
     }
 
     /// The first result, if all vulnerabilities of the file stay open.
-    pub(super) fn total_failure(&self) -> Option<&Fate> {
-        let is_lost = self.code.values().all(|fate| matches!(fate, Fate::Open(_)));
+    pub(super) fn total_failure(&self) -> Option<&FixStatus> {
+        let is_lost = self.code.values().all(|fate| matches!(fate, FixStatus::Open(_)));
         let mut tried =
             self.target.steps.iter().filter(|step| step.to.is_some()).flat_map(|step| &step.holes);
         tried.find_map(|id| self.code.get(id)).filter(|_| is_lost)
@@ -76,26 +76,27 @@ impl<'t> Evidence<'t> {
 
     /// The vulnerabilities that its delta closes.
     pub(super) fn closed(&self) -> BTreeSet<&String> {
-        let is_closed =
-            |(id, fate): &(&String, &Fate)| **fate == Fate::Live && !self.incomplete.contains_key(*id);
+        let is_closed = |(id, fate): &(&String, &FixStatus)| {
+            **fate == FixStatus::Live && !self.incomplete.contains_key(*id)
+        };
         self.code.iter().filter(is_closed).map(|(id, _)| id).collect()
     }
 
-    pub(super) fn add_all(&mut self, step: &Step, fate: &Fate) {
+    pub(super) fn add_all(&mut self, step: &Step, fate: &FixStatus) {
         merge(&mut self.code, step.all(fate));
     }
 
-    pub(super) fn add_one(&mut self, id: &str, fate: Fate) {
+    pub(super) fn add_one(&mut self, id: &str, fate: FixStatus) {
         merge(&mut self.code, [(id.to_owned(), fate)].into());
     }
 
     /// The results so far, for [`Self::retry`].
-    pub(super) fn results(&self) -> [Fates; 3] {
+    pub(super) fn results(&self) -> [FixStatuses; 3] {
         [&self.code, &self.incomplete, &self.unproven].map(Clone::clone)
     }
 
     /// Gives the vulnerabilities of a step the results that they had `before` a failed attempt.
-    pub(super) fn retry(&mut self, step: &Step, before: &[Fates; 3]) {
+    pub(super) fn retry(&mut self, step: &Step, before: &[FixStatuses; 3]) {
         for (fates, before) in
             [&mut self.code, &mut self.incomplete, &mut self.unproven].into_iter().zip(before)
         {
@@ -106,50 +107,52 @@ impl<'t> Evidence<'t> {
 
     /// A vulnerability without a verdict of its own fares as the whole update does.
     pub(super) fn add(&mut self, step: &Step, outcome: &Outcome) {
-        let open = |why: Option<String>| Fate::Open(why.unwrap_or_else(|| NO_VERDICT.to_owned()));
+        let open = |why: Option<String>| FixStatus::Open(why.unwrap_or_else(|| NO_VERDICT.to_owned()));
         let built = match outcome {
             Outcome::Prepared(..) | Outcome::Ported(..) | Outcome::Release(_) => {
                 return self.add_all(step, &open(None));
             }
             Outcome::Unchanged(_, coverage) => {
-                return self.record(step, step.all(&Fate::NotInProgram), coverage);
+                return self.record(step, step.all(&FixStatus::NotInProgram), coverage);
             }
             Outcome::Built(built) => built,
         };
         let mut fates = step.all(&match &built.whole {
             whole if built.split.is_some() && whole.old_state().is_some() => open(whole.old_state()),
-            whole if whole.delta.is_some() => Fate::Live,
-            whole if whole.changes_nothing() => Fate::NotInProgram,
+            whole if whole.delta.is_some() => FixStatus::Live,
+            whole if whole.changes_nothing() => FixStatus::NotInProgram,
             whole => open(whole.refusal()),
         });
         let mut contained = BTreeSet::new();
         for verdict in built.split.iter().flat_map(|split| &split.verdicts) {
             let Some(id) = &verdict.id else { continue };
             let fate = match verdict.state {
-                State::Live | State::LiveInPart if built.chosen().delta.is_some() => Fate::Live,
-                State::NotInProgram => Fate::NotInProgram,
+                State::Live | State::LiveInPart if built.chosen().delta.is_some() => FixStatus::Live,
+                State::NotInProgram => FixStatus::NotInProgram,
                 State::Live | State::LiveInPart | State::NeedsRestart => open(verdict.why.clone()),
             };
             contained.extend((verdict.state == State::Live).then_some(id));
             fates.insert(id.clone(), fate);
         }
-        for (id, _) in fates.iter().filter(|(id, fate)| **fate == Fate::Live && !contained.contains(id)) {
+        for (id, _) in fates.iter().filter(|(id, fate)| **fate == FixStatus::Live && !contained.contains(id))
+        {
             self.libraries
                 .insert(id.clone(), built.also_changed().filter(|file| file.is_library()).cloned().collect());
         }
         self.record(step, fates, &built.coverage);
     }
 
-    fn record(&mut self, step: &Step, fates: Fates, coverage: &Coverage) {
+    fn record(&mut self, step: &Step, fates: FixStatuses, coverage: &Coverage) {
         for (id, fate) in &fates {
-            self.incomplete.extend(coverage.omission(id).map(|why| (id.clone(), Fate::Open(why.to_owned()))));
-            if *fate == Fate::NotInProgram && !coverage.changes_code {
+            self.incomplete
+                .extend(coverage.omission(id).map(|why| (id.clone(), FixStatus::Open(why.to_owned()))));
+            if *fate == FixStatus::NotInProgram && !coverage.changes_code {
                 let (name, to) = (&step.from.name, step.to.as_deref().unwrap_or_default());
                 let why = format!(
                     "{name} {to} changes no code of {}, so a patch can't contain its fix; see the advisory",
                     self.target.name()
                 );
-                self.unproven.insert(id.clone(), Fate::Open(why));
+                self.unproven.insert(id.clone(), FixStatus::Open(why));
             }
         }
         merge(&mut self.code, fates);
@@ -161,24 +164,25 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
     let mut made = Made { is_conclusive: true, ..Made::default() };
     for files in families {
         made.is_conclusive &= files.iter().all(|file| file.is_conclusive);
-        let mut fates = Fates::new();
+        let mut fates = FixStatuses::new();
         for file in &files {
             merge(&mut fates, file.code.clone());
         }
         if let Some((id, why)) = halved(&files.iter().map(|file| &file.code).collect::<Vec<_>>()) {
-            let half = Fate::Open(format!("the patch would have only a part of the fix for {id}: {why}"));
-            fates.values_mut().filter(|fate| **fate == Fate::Live).for_each(|fate| *fate = half.clone());
+            let half =
+                FixStatus::Open(format!("the patch would have only a part of the fix for {id}: {why}"));
+            fates.values_mut().filter(|fate| **fate == FixStatus::Live).for_each(|fate| *fate = half.clone());
         }
         // The fixed code is worth running even where a setting or a dependency keeps the vulnerability open.
-        let has_fixed_code = fates.values().any(|fate| *fate == Fate::Live);
+        let has_fixed_code = fates.values().any(|fate| *fate == FixStatus::Live);
         for (id, fate) in &mut fates {
             let incomplete = files.iter().find_map(|file| file.incomplete.get(id).cloned());
             let doubt = match fate {
-                Fate::Live => incomplete.or_else(|| unpatched_library(&files, id, loaded)),
-                Fate::NotInProgram => {
+                FixStatus::Live => incomplete.or_else(|| unpatched_library(&files, id, loaded)),
+                FixStatus::NotInProgram => {
                     incomplete.or_else(|| files.iter().find_map(|file| file.unproven.get(id).cloned()))
                 }
-                Fate::Restart | Fate::Open(_) => None,
+                FixStatus::Restart | FixStatus::Open(_) => None,
             };
             if let Some(open) = doubt {
                 *fate = open;
@@ -205,7 +209,7 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
 }
 
 /// A library counts if it is loaded, or if it is installed with a patched file, which may load it at any time.
-fn unpatched_library(files: &[Evidence<'_>], id: &str, loaded: &[&str]) -> Option<Fate> {
+fn unpatched_library(files: &[Evidence<'_>], id: &str, loaded: &[&str]) -> Option<FixStatus> {
     let targets = || files.iter().map(|file| file.target);
     let is_missing = |library: &&PackageFile| {
         let is_at = |path: &str| Path::new(path).file_name() == library.file.file_name();
@@ -215,7 +219,7 @@ fn unpatched_library(files: &[Evidence<'_>], id: &str, loaded: &[&str]) -> Optio
             && !targets().any(|target| is_at(&target.path))
     };
     let library = files.iter().filter_map(|file| file.libraries.get(id)).flatten().find(is_missing)?;
-    Some(Fate::Open(format!("a part of its fix may be in {library}, for which the patch has no delta")))
+    Some(FixStatus::Open(format!("a part of its fix may be in {library}, for which the patch has no delta")))
 }
 
 #[cfg(test)]
@@ -259,7 +263,7 @@ mod tests {
         conclude([files], loaded)
             .fates
             .into_iter()
-            .filter_map(|(id, fate)| matches!(fate, Fate::Open(_)).then_some(id))
+            .filter_map(|(id, fate)| matches!(fate, FixStatus::Open(_)).then_some(id))
             .collect()
     }
 
@@ -288,7 +292,7 @@ mod tests {
     #[test]
     fn a_file_that_was_not_built_keeps_its_vulnerabilities_open() {
         let (web, library) = (target("/web", "a"), target("/libweb.so", "a b"));
-        let skipped = Evidence::skipped(&library, &Fate::Open("no source".into()));
+        let skipped = Evidence::skipped(&library, &FixStatus::Open("no source".into()));
         assert_eq!(open(vec![after(&web, &live(Coverage::default())), skipped], &[]), "ab");
     }
 

@@ -10,7 +10,7 @@ use suture_host::failure::Kind;
 use suture_host::pipeline::{Built, Outcome, PackageFix, Subject, obstacles};
 use suture_host::software::Running;
 use suture_proposal::bundle::{Delta, Made};
-use suture_proposal::update::{Fate, Fates, Step, Target, Update};
+use suture_proposal::update::{FixStatus, FixStatuses, Step, Target, Update};
 
 use super::evidence::{self, Evidence};
 use super::{Supply, failure, reason};
@@ -54,12 +54,15 @@ pub(crate) fn prepare_twin(
 }
 
 /// The fate of the vulnerabilities whose build has failed. Only an interruption stays an error.
-fn open_after(result: Result<(), Failure>, evidence: &mut Evidence<'_>) -> Result<Option<Fate>, Failure> {
+fn open_after(
+    result: Result<(), Failure>,
+    evidence: &mut Evidence<'_>,
+) -> Result<Option<FixStatus>, Failure> {
     match result {
         Err(failure) if failure.code != INTERRUPTED => {
             // Any other failure may pass, or the user may remove its cause.
             evidence.is_conclusive &= failure.kind == Kind::Analysis;
-            Ok(Some(Fate::Open(reason(&failure))))
+            Ok(Some(FixStatus::Open(reason(&failure))))
         }
         result => result.map(|()| None),
     }
@@ -235,7 +238,7 @@ impl Maker<'_> {
             fixed_build: built.fixed_build.clone(),
             origin: record.origin(),
             diff,
-            fates: Fates::new(),
+            fates: FixStatuses::new(),
         })
     }
 

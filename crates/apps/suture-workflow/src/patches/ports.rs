@@ -4,7 +4,7 @@ use suture_advisory::recipe::{Recipe, Take};
 use suture_fleet_api::proposal::plain;
 use suture_host::Failure;
 use suture_host::pipeline::{Outcome, Ported, Request};
-use suture_proposal::update::{Fate, Step};
+use suture_proposal::update::{FixStatus, Step};
 use suture_proposal::upstream::sentences;
 use suture_text::page::{clean, counted};
 
@@ -22,7 +22,7 @@ impl Maker<'_> {
         let (mut tried, mut fixes, mut drafts) = (Vec::new(), Vec::new(), 0);
         for (step, id) in steps.iter().flat_map(|step| step.holes.iter().map(move |id| (*step, id))) {
             if let Some(why) = step.needs_restart(id) {
-                evidence.add_one(id, Fate::Open(why));
+                evidence.add_one(id, FixStatus::Open(why));
             } else {
                 fixes.push((step.from.name.clone(), step.fixes.get(id).cloned().unwrap_or_default()));
                 tried.push((step, id));
@@ -46,27 +46,27 @@ impl Maker<'_> {
             evidence.taken.extend(steps.iter().copied().cloned());
             evidence.is_ported = true;
         }
-        for ((step, id), Ported { fate, draft, tests, may_be_transient, unrelated, .. }) in
+        for ((step, id), Ported { status, draft, tests, may_be_transient, unrelated, .. }) in
             tried.into_iter().zip(results)
         {
             evidence.is_conclusive &= !may_be_transient;
-            evidence.tests.extend((fate == Fate::Live).then(|| (id.clone(), tests)));
-            if fate == Fate::Live {
+            evidence.tests.extend((status == FixStatus::Live).then(|| (id.clone(), tests)));
+            if status == FixStatus::Live {
                 let known = evidence.unrelated_code.entry(id.clone()).or_insert_with(|| unrelated.clone());
                 // One vulnerability may have a fix in a module, and another in Go's copy of that.
                 known.retain(|function| unrelated.contains(function));
             }
-            match (&fate, draft, step.recipe(id)) {
-                (Fate::Open(why), Some(take), None) => {
+            match (&status, draft, step.recipe(id)) {
+                (FixStatus::Open(why), Some(take), None) => {
                     drafts += usize::from(self.draft(step, id, take, why).is_ok());
                 }
-                (Fate::Live, _, Some(recipe)) => {
+                (FixStatus::Live, _, Some(recipe)) => {
                     self.voice
                         .detail(&clean(&format!("{id} is ported {}", recipe.statements().join(" It is "))));
                 }
                 _ => {}
             }
-            evidence.add_one(id, fate);
+            evidence.add_one(id, status);
         }
         evidence.unrelated_code.retain(|_, functions| !functions.is_empty());
         for sentence in sentences(evidence.tests.iter().filter(|(_, tests)| !tests.is_empty())) {

@@ -14,7 +14,7 @@ use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{Impact, Scan};
 use suture_fleet_api::software::Service;
 use suture_proposal::bundle::{self, Made};
-use suture_proposal::update::{Fate, Fates, PortInputs, Step, Update, merge};
+use suture_proposal::update::{FixStatus, FixStatuses, PortInputs, Step, Update, merge};
 use suture_trust::Digest;
 
 use super::Supply;
@@ -31,7 +31,7 @@ pub type Reasons = BTreeMap<String, String>;
 
 #[derive(Clone, Serialize, Deserialize)]
 struct Record {
-    status: Fate,
+    status: FixStatus,
     /// The version whose fix was tried. A later version may fix more.
     fixed_in: Option<String>,
     /// The advisory and the recipe of a port, for each component that has the vulnerability.
@@ -132,8 +132,8 @@ impl Records {
     }
 
     /// The results, if each vulnerability has a record with today's inputs that meets the condition.
-    fn current(&self, condition: fn(&Record) -> bool) -> Option<Fates> {
-        let mut fates = Fates::new();
+    fn current(&self, condition: fn(&Record) -> bool) -> Option<FixStatuses> {
+        let mut fates = FixStatuses::new();
         for (id, record) in &self.all {
             let record =
                 record.as_ref().filter(|record| record.inputs == self.inputs && condition(record))?;
@@ -148,12 +148,12 @@ impl Records {
     }
 
     /// The result that another attempt would have too.
-    pub(crate) fn conclusive(&self) -> Option<Fates> {
+    pub(crate) fn conclusive(&self) -> Option<FixStatuses> {
         self.current(|record| record.is_conclusive)
     }
 
     /// The same, if that attempt would make no patch.
-    pub(crate) fn without_patch(&self) -> Option<Fates> {
+    pub(crate) fn without_patch(&self) -> Option<FixStatuses> {
         self.current(|record| record.is_conclusive && !record.has_patch)
     }
 
@@ -164,7 +164,7 @@ impl Records {
 
     pub(crate) fn reasons(&self) -> Reasons {
         let reason = |(id, record): &(String, Option<Record>)| match &record.as_ref()?.status {
-            Fate::Open(why) => Some((id.clone(), why.clone())),
+            FixStatus::Open(why) => Some((id.clone(), why.clone())),
             _ => None,
         };
         self.all.iter().filter_map(reason).collect()
@@ -194,7 +194,7 @@ pub(crate) fn apply(scan: &mut Scan, service: &Service, updates: &[Update], patc
         records.extend(read::<OfBuild>(&file(Path::new(FIX_STATE), build)));
         records.retain(|id, record| {
             let now: Vec<_> = updates.iter().flat_map(|update| ports(update, build, id)).collect();
-            record.status == Fate::NotInProgram
+            record.status == FixStatus::NotInProgram
                 && (record.ports.is_empty() || now.is_empty() || record.ports == now)
         });
         for finding in

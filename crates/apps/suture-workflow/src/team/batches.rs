@@ -14,7 +14,7 @@ use suture_proposal::bundle::Made;
 use suture_proposal::marks;
 use suture_proposal::plan::Nodes;
 use suture_proposal::restart::daemon;
-use suture_proposal::update::{Fate, Update};
+use suture_proposal::update::{FixStatus, Update};
 use suture_transport::OperatorClient;
 
 use super::member::Member;
@@ -200,7 +200,7 @@ impl Round<'_> {
         let progress = match tolerated(self.make(&mut proposed))? {
             Ok(made) if !made.deltas.is_empty() => return Ok(Some(Part { proposed, made, is_due })),
             Ok(made) => {
-                let why = |fate| if let Fate::Open(why) = fate { Some(why) } else { None };
+                let why = |fate| if let FixStatus::Open(why) = fate { Some(why) } else { None };
                 made.fates.into_values().find_map(why).map_or(Readiness::NotNeeded, Readiness::Failed)
             }
             Err(why) => Readiness::Failed(why),

@@ -18,7 +18,7 @@ use suture_proposal::advisories::Advisories;
 use suture_proposal::bundle::{Made, Opened};
 use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::restart::Rebuild;
-use suture_proposal::update::{Fate, Fates, Update, ported};
+use suture_proposal::update::{FixStatus, FixStatuses, Update, ported};
 use suture_text::page::listed;
 use suture_transport::OperatorClient;
 use suture_trust::{Digest, Kind, Role};
@@ -93,7 +93,7 @@ pub struct Proposed {
     /// The update.
     pub update: Update,
     /// What has become of its vulnerabilities, if it was built just now.
-    pub fates: Fates,
+    pub fates: FixStatuses,
     /// The programs that its build and its rehearsal need, and this machine lacks.
     #[serde(skip_serializing_if = "MissingTools::is_empty")]
     pub missing_tools: MissingTools,
@@ -174,7 +174,7 @@ impl Proposed {
     pub fn leaves_open(&self) -> bool {
         let Proposal { closed, vulnerabilities, .. } = &self.proposal;
         self.is_due()
-            || self.fates.values().any(|fate| matches!(fate, Fate::Open(_)))
+            || self.fates.values().any(|fate| matches!(fate, FixStatus::Open(_)))
             || !self.update.introduces.is_empty()
             || self.proposal.bundle().is_some() && !vulnerabilities.is_subset(closed)
     }
@@ -190,9 +190,9 @@ impl Proposed {
         let mut proposal = Proposal { progress, is_answered, ..draft(name, &self.update) };
         let ids = std::mem::take(&mut proposal.vulnerabilities).into_iter();
         (proposal.absent, proposal.vulnerabilities) =
-            ids.partition(|id| self.fates.get(id) == Some(&Fate::NotInProgram));
+            ids.partition(|id| self.fates.get(id) == Some(&FixStatus::NotInProgram));
         let is_closed =
-            |id: &&String| proposal.bundle().is_some() && self.fates.get(*id) == Some(&Fate::Live);
+            |id: &&String| proposal.bundle().is_some() && self.fates.get(*id) == Some(&FixStatus::Live);
         proposal.closed = proposal.vulnerabilities.iter().filter(is_closed).cloned().collect();
         self.proposal = proposal;
     }

@@ -15,7 +15,7 @@ use suture_host::comparison::build_id;
 use suture_proposal::marks;
 use suture_proposal::plan::Nodes;
 use suture_proposal::restart::{Constraints, ECOSYSTEMS, Planner, daemon};
-use suture_proposal::update::{Fate, Update};
+use suture_proposal::update::{FixStatus, Update};
 use suture_transport::OperatorClient;
 
 use super::member::Member;
@@ -140,7 +140,7 @@ impl Member<'_> {
         let maker =
             Maker { supply, marks: marks::of(&own.update, in_group), local: &[], is_reviewed: true, voice };
         let Remade { update, made, files, .. } = maker.restart(planner)?;
-        if let Some(Fate::Open(why)) = made.fates.values().max().filter(|_| made.deltas.is_empty()) {
+        if let Some(FixStatus::Open(why)) = made.fates.values().max().filter(|_| made.deltas.is_empty()) {
             return Err(Failure::usage(why));
         }
         // The next scan looks for the subject of the first plan.
@@ -148,8 +148,13 @@ impl Member<'_> {
         let bundle = self.bundle((&update, &made), in_group, software, terms)?;
         let (summary, predicate) = rehearse::restart(&bundle, &update, planner.service, supply, voice)?;
         summary.failure().map_or(Ok(()), |why| Err(Failure::refused(why)))?;
-        let closed: BTreeSet<_> =
-            made.fates.keys().filter(|id| made.fates[*id] == Fate::Restart).take(IDS_MAX).cloned().collect();
+        let closed: BTreeSet<_> = made
+            .fates
+            .keys()
+            .filter(|id| made.fates[*id] == FixStatus::Restart)
+            .take(IDS_MAX)
+            .cloned()
+            .collect();
         own.proposal = Proposal {
             title: update.title(),
             vulnerabilities: closed.clone(),

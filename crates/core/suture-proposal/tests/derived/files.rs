@@ -7,7 +7,7 @@ use suture_fleet_api::software::{LoadedFile, Service, ServiceView, SoftwareView}
 use suture_fleet_api::view::{SignalKind, Sources};
 use suture_policy::{DEFAULT_PACK, Pack, Source};
 use suture_proposal::plan::{Nodes, Plan};
-use suture_proposal::update::{Fate, Fates, Target, Update, halved};
+use suture_proposal::update::{FixStatus, FixStatuses, Target, Update, halved};
 use suture_proposal::{is_answer, team};
 
 #[test]
@@ -113,8 +113,8 @@ fn an_evasion_is_no_answer() {
 
 #[test]
 fn half_of_a_fix_is_noticed() {
-    let [live, open, absent] = [Fate::Live, Fate::Open("a type".into()), Fate::NotInProgram]
-        .map(|fate| Fates::from([("CVE".into(), fate)]));
+    let [live, open, absent] = [FixStatus::Live, FixStatus::Open("a type".into()), FixStatus::NotInProgram]
+        .map(|fate| FixStatuses::from([("CVE".into(), fate)]));
     assert!(halved(&[&live, &absent, &open]).is_some());
     assert_eq!([halved(&[&live, &absent]), halved(&[&open, &absent])], [None, None]);
 }

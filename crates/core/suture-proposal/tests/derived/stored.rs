@@ -7,7 +7,7 @@ use suture_fleet_api::proposal::Proposal;
 use suture_proposal::Authorship;
 use suture_proposal::bundle::{Delta, Made, Opened, Record};
 use suture_proposal::invitation::{Invitation, bare_groups};
-use suture_proposal::update::{Fate, Update, ported};
+use suture_proposal::update::{FixStatus, Update, ported};
 use suture_proposal::upstream::sentences;
 use suture_trust::{Digest, Envelope, TrustRoot};
 
@@ -26,7 +26,7 @@ fn a_token_is_read_whole_or_not_at_all() {
 #[test]
 fn a_second_build_must_confirm_deltas_source_and_claims() {
     let record: Record = serde_json::from_slice(&stored("team/proposal.json")).unwrap();
-    let made = |file: &str, diff: &str, fate: Fate| {
+    let made = |file: &str, diff: &str, fate: FixStatus| {
         let (bytes, fates) = (stored(file), record.update.targets[0].steps[0].all(&fate));
         let origin = Origin { unrecorded: "by a test".into(), ..Origin::default() };
         Made {
@@ -42,7 +42,7 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
             ..Made::default()
         }
     };
-    let own = made("fix.delta", "+check", Fate::Live);
+    let own = made("fix.delta", "+check", FixStatus::Live);
     let opened = Opened::read(
         &own.bundle(
             &record.update,
@@ -65,10 +65,10 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
     assert_eq!(Opened::read(&bundle).unwrap().difference(&raising), None);
     for (other, why) in [
         (raising, "example.org/a v1.0.1, which its record omits"),
-        (made("go.delta", "+check", Fate::Live), "not what the published update gives"),
-        (made("fix.delta", "+door", Fate::Live), "source change"),
-        (made("fix.delta", "+check", Fate::NotInProgram), "doesn't close CVE-2099-0001"),
-        (made("fix.delta", "+check", Fate::Open("a type".into())), "stays open"),
+        (made("go.delta", "+check", FixStatus::Live), "not what the published update gives"),
+        (made("fix.delta", "+door", FixStatus::Live), "source change"),
+        (made("fix.delta", "+check", FixStatus::NotInProgram), "doesn't close CVE-2099-0001"),
+        (made("fix.delta", "+check", FixStatus::Open("a type".into())), "stays open"),
     ] {
         assert!(opened.difference(&other).unwrap().contains(why), "{why}");
     }
@@ -135,8 +135,8 @@ fn a_stored_update_names_the_release_of_each_ported_fix() {
     let update: Update = serde_json::from_value(json.clone()).unwrap();
     assert_eq!(serde_json::json!(update), json);
     let of = |fate| ported("0a1b", [(&update, &update.targets[0].steps[0].all(&fate))].into_iter());
-    assert_eq!(of(Fate::Live)["CVE-2099-0001"].first().unwrap().version, "1.0.3");
-    assert!(of(Fate::Open(String::new())).is_empty());
+    assert_eq!(of(FixStatus::Live)["CVE-2099-0001"].first().unwrap().version, "1.0.3");
+    assert!(of(FixStatus::Open(String::new())).is_empty());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use suture_authorization::Patch;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile, Service};
 use suture_process::TargetProcess;
 use suture_proposal::bundle::{Opened, Record};
-use suture_proposal::update::{Fate, ported};
+use suture_proposal::update::{FixStatus, ported};
 use suture_trust::{Digest, Probed};
 
 use super::Process;
@@ -131,7 +131,8 @@ impl Fix {
         let deltas = patch.facts().map(|facts| (facts.id.clone(), facts.old_build_id.clone()));
         let record = Opened::read(bytes).ok().map(|opened| opened.record);
         // A dossier has only the ids of CVE and GHSA.
-        let live = record.iter().flat_map(|record| &record.fates).filter(|(_, fate)| **fate == Fate::Live);
+        let live =
+            record.iter().flat_map(|record| &record.fates).filter(|(_, fate)| **fate == FixStatus::Live);
         // The signed bundle says what the patch closes. The case may have got more ids since.
         let signed: BTreeSet<_> =
             patch.vulnerabilities.iter().chain(live.map(|(id, _)| id)).cloned().collect();

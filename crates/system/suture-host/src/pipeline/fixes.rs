@@ -5,7 +5,7 @@ use std::path::Path;
 
 use suture_builder::{Complaint, FixState, Pair, Ports, Tester, Trial};
 use suture_delta::report::{CriticalPath, LastingWait, Report};
-use suture_proposal::update::Fate;
+use suture_proposal::update::FixStatus;
 
 use super::{Built, Observer, Outcome, Ported, obstacles, rewrite};
 use crate::Failure;
@@ -88,22 +88,29 @@ impl Trials<'_> {
         let result = |(fix, state)| {
             let spares = |(_, changes): &&(_, BTreeSet<_>)| matches!(&state, FixState::Accepted(change) if !changes.contains(change));
             let unrelated = lacked.iter().filter(spares).map(|(name, _)| (*name).clone()).collect();
-            let (fate, draft, tests) = match state {
+            let (status, draft, tests) = match state {
                 FixState::Accepted(change) if effective.contains(&change) => {
-                    (Fate::Live, None, tests.get(&change).cloned())
+                    (FixStatus::Live, None, tests.get(&change).cloned())
                 }
                 FixState::Accepted(change)
                     if idle.contains(&change) && self.fixes.mends_only_absent(fix, change) =>
                 {
-                    (Fate::NotInProgram, None, None)
+                    (FixStatus::NotInProgram, None, None)
                 }
-                FixState::Accepted(_) => (Fate::Open(UNCHANGED.to_owned()), None, None),
-                FixState::Unused => (Fate::NotInProgram, None, None),
-                FixState::Refused(why) => (Fate::Open(why), self.fixes.draft(fix), None),
+                FixState::Accepted(_) => (FixStatus::Open(UNCHANGED.to_owned()), None, None),
+                FixState::Unused => (FixStatus::NotInProgram, None, None),
+                FixState::Refused(why) => (FixStatus::Open(why), self.fixes.draft(fix), None),
             };
-            let may_be_transient =
-                matches!(fate, Fate::Open(_)) && (had_transient_failure || self.fixes.lacks_source(fix));
-            Ported { fate, draft, tests: tests.unwrap_or_default(), review: None, may_be_transient, unrelated }
+            let may_be_transient = matches!(status, FixStatus::Open(_))
+                && (had_transient_failure || self.fixes.lacks_source(fix));
+            Ported {
+                status,
+                draft,
+                tests: tests.unwrap_or_default(),
+                review: None,
+                may_be_transient,
+                unrelated,
+            }
         };
         let results = self.fixes.states().into_iter().enumerate().map(result).collect();
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))

@@ -5,16 +5,16 @@ use std::path::Path;
 
 use serde::Deserialize;
 use suture_fleet_api::proposal::plain;
-use suture_proposal::update::{Fate, Fates, Update};
+use suture_proposal::update::{FixStatus, FixStatuses, Update};
 
 use super::{OfBuild, Record, digest, read};
 
 #[derive(Default, Deserialize)]
 struct Attempt {
-    fates: Fates,
+    fates: FixStatuses,
 }
 
-fn record(status: Fate, fixed_in: Option<String>) -> Record {
+fn record(status: FixStatus, fixed_in: Option<String>) -> Record {
     Record {
         status,
         fixed_in,
@@ -43,7 +43,7 @@ fn of_attempt(file: &Path) -> OfBuild {
 pub(super) fn unaffected(state: &Path) -> BTreeMap<String, OfBuild> {
     let all: BTreeMap<String, Vec<(String, String)>> = read(&state.join("unaffected.json"));
     let of_build = |tried: Vec<_>| {
-        tried.into_iter().map(|(id, to)| (id, record(Fate::NotInProgram, Some(to)))).collect()
+        tried.into_iter().map(|(id, to)| (id, record(FixStatus::NotInProgram, Some(to)))).collect()
     };
     all.into_iter().map(|(build, tried)| (build, of_build(tried))).collect()
 }
@@ -56,7 +56,7 @@ mod tests {
     fn the_stored_files_open() {
         let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/released/fix");
         let refused = &of_attempt(&stored.join("refusal.json"))["CVE-2099-0001"];
-        assert!(matches!(&refused.status, Fate::Open(why) if why.contains("conflicts")));
+        assert!(matches!(&refused.status, FixStatus::Open(why) if why.contains("conflicts")));
         assert_eq!(unaffected(&stored)["0a1b"]["CVE-2099-0001"].fixed_in.as_deref(), Some("1.0-2"));
     }
 }

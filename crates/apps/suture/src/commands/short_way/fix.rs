@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 use suture_host::Failure;
-use suture_proposal::update::Fate;
+use suture_proposal::update::FixStatus;
 use suture_text::page::{Look, Page, Tone, clean, counted, listed};
 use suture_workflow::Voice;
 use suture_workflow::fix::{self, Finding, Request, Restart, RestartState, Survey};
@@ -215,7 +215,7 @@ fn text(survey: &Survey, planned: &[Installed], look: &Look) -> String {
         survey.updates.iter().any(|finding| finding.explains(row))
     });
     remarks(&mut page, survey);
-    if survey.updates.iter().flat_map(|own| own.fates.values()).any(|fate| *fate == Fate::Live) {
+    if survey.updates.iter().flat_map(|own| own.fates.values()).any(|fate| *fate == FixStatus::Live) {
         page.gap();
         page.prose(
             0,

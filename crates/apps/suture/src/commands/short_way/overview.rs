@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use suture_fleet_api::exposure::PatchEvidence;
 use suture_fleet_api::scan::ScanVerdict;
-use suture_proposal::update::Fate;
+use suture_proposal::update::FixStatus;
 use suture_text::page::{INDENT, Look, Page, Tone, clean, counted, listed, paint};
 use suture_workflow::fix::{Finding, Request, RestartState, Survey};
 use suture_workflow::footprint::Installed;
@@ -38,7 +38,7 @@ impl Entry {
             (ScanVerdict::Accepted(acceptance), _) => ("", Some(verdicts::accepted(acceptance))),
             (ScanVerdict::Patched, _) if row.evidence == Some(PatchEvidence::Verified) => ("verified", None),
             (ScanVerdict::Patched, _) => (if row.doubt.is_some() { "applied*" } else { "applied" }, None),
-            (_, Some(Some(Fate::Open(why)))) => ("", Some(why.clone())),
+            (_, Some(Some(FixStatus::Open(why)))) => ("", Some(why.clone())),
             (_, Some(None)) if refused_before.is_some() => ("to retry", refused_before.cloned()),
             (_, Some(None)) => ("to build", row.evidence_text()),
             _ => ("", row.evidence_text().or_else(|| row.next.clone())),
@@ -191,7 +191,7 @@ fn next(survey: &Survey, target: Option<&str>) -> Option<String> {
     } else if let Some(restart) =
         survey.restarts.iter().find(|restart| restart.state == RestartState::Offered)
     {
-        let closed = open().filter(|row| restart.fates.get(&row.id) == Some(&Fate::Restart));
+        let closed = open().filter(|row| restart.fates.get(&row.id) == Some(&FixStatus::Restart));
         let count = closed.map(|row| &row.id).collect::<BTreeSet<_>>().len();
         Some(format!(
             "sudo suture fix {} --restart   # closes {count} more, and ends open connections",
@@ -236,7 +236,7 @@ pub(super) fn page(
     let lead = if names.is_empty() { names } else { format!("{names}. ") };
     rest.prose(0, "", Tone::Plain, &(lead + &verdicts::totals(&survey.report)));
     // A process may have a patch that no agent would apply again.
-    if survey.updates.iter().flat_map(|finding| finding.fates.values()).any(|fate| *fate == Fate::Live) {
+    if survey.updates.iter().flat_map(|finding| finding.fates.values()).any(|fate| *fate == FixStatus::Live) {
         rest.prose(
             0,
             "",

@@ -3,7 +3,7 @@
 use suture_advisory::incoming::FixLink;
 use suture_advisory::recipe::Recipe;
 use suture_fleet_api::scan::ScanVerdict;
-use suture_proposal::update::Fate;
+use suture_proposal::update::FixStatus;
 use suture_proposal::upstream::sentences;
 use suture_text::page::{Page, Tone, clean, listed};
 use suture_workflow::fix::Finding;
@@ -25,7 +25,9 @@ pub(super) fn tell(page: &mut Page, row: &Row, finding: Option<&Finding>) {
         }
     };
     let why = match (&row.verdict, finding.and_then(|finding| finding.fates.get(&row.id))) {
-        (ScanVerdict::NotAffected(why), _) | (ScanVerdict::Open, Some(Fate::Open(why))) => Some(why.clone()),
+        (ScanVerdict::NotAffected(why), _) | (ScanVerdict::Open, Some(FixStatus::Open(why))) => {
+            Some(why.clone())
+        }
         (ScanVerdict::Accepted(acceptance), _) => Some(accepted(acceptance)),
         _ => finding.and_then(|finding| finding.refused_before.get(&row.id)).cloned(),
     };

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use suture_fleet_api::scan::{AdvisorySource, ScanVerdict, Vulnerability};
 use suture_fleet_api::software::Acceptance;
-use suture_proposal::update::{Fate, Fates, Update};
+use suture_proposal::update::{FixStatus, FixStatuses, Update};
 use suture_text::page::{INDENT, Page, Tone, grouped, listed};
 use suture_workflow::fix::Reasons;
 use suture_workflow::scan::report::{Report, Row};
@@ -44,7 +44,7 @@ pub(super) fn accepted(Acceptance { reason, until, .. }: &Acceptance) -> String 
 pub(super) fn update(
     page: &mut Page,
     update: &Update,
-    fates: &Fates,
+    fates: &FixStatuses,
     refused_before: &Reasons,
     rows: &[&Row],
     live: &str,
@@ -59,18 +59,18 @@ pub(super) fn update(
             (Some(ScanVerdict::Accepted(acceptance)), _) => {
                 ("accepted", Tone::Warn, Some(accepted(acceptance)))
             }
-            (Some(ScanVerdict::Patched), _) | (_, Some(Fate::Live)) => {
+            (Some(ScanVerdict::Patched), _) | (_, Some(FixStatus::Live)) => {
                 (live, Tone::Good, row.and_then(|row| row.evidence_text()))
             }
-            (_, Some(Fate::Restart)) => ("restarted", Tone::Good, None),
+            (_, Some(FixStatus::Restart)) => ("restarted", Tone::Good, None),
             (_, None) => match refused_before.get(id) {
                 Some(why) => ("to retry", Tone::Bad, Some(format!("the last build left it open: {why}"))),
                 None => ("to build", Tone::Warn, row.and_then(|row| row.evidence_text())),
             },
-            (_, Some(Fate::NotInProgram)) => {
+            (_, Some(FixStatus::NotInProgram)) => {
                 ("not here", Tone::Faint, Some("the fix changes no code that runs".to_owned()))
             }
-            (_, Some(Fate::Open(why))) => ("stays open", Tone::Bad, Some(why.clone())),
+            (_, Some(FixStatus::Open(why))) => ("stays open", Tone::Bad, Some(why.clone())),
         };
         let key = (state, row.and_then(|row| row.next.as_ref()));
         match groups.iter_mut().find(|(known, _)| *known == key) {
@@ -91,14 +91,16 @@ pub(super) fn update(
 }
 
 /// Lists what a full update `closes`, and the causes of the rest.
-pub(super) fn restart(page: &mut Page, update: &Update, fates: &Fates, closes: &str) {
+pub(super) fn restart(page: &mut Page, update: &Update, fates: &FixStatuses, closes: &str) {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (id, fate) in fates {
         groups.entry(fate).or_default().push(id.clone());
     }
     for (fate, ids) in groups {
         match fate {
-            Fate::Open(why) => line(page, "stays open", Tone::Bad, &format!("{}: {why}", listed(&ids, 12))),
+            FixStatus::Open(why) => {
+                line(page, "stays open", Tone::Bad, &format!("{}: {why}", listed(&ids, 12)))
+            }
             _ => line(page, closes, Tone::Good, &listed(&ids, 12)),
         }
     }
