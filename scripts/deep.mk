@@ -1,6 +1,6 @@
 # The long checks. `make deep NAME=pause` makes `test-pause`, and the first one is the default.
 DEEP_CHECKS := test-slow test-share test-pause test-dashboard test-chain lint-chain real short-way recipes kernels try-install \
-  try-service try-deploy properties differential rollouts model sim mutants fleet-kills soak fuzz fuzz-stable docs
+  try-service try-deploy properties differential histories rollouts model sim mutants fleet-kills soak fuzz fuzz-stable docs
 .PHONY: $(DEEP_CHECKS)
 
 .PHONY: test-deep
@@ -68,6 +68,9 @@ properties: ## the property tests of policy, agent and cases with 2,000 cases ea
 
 differential: setup ## compares generated services in C, Go and Java, once patched, with their fixed builds, with three seeds for each shape of fix; SEEDS=0..1000 takes hours
 	DIFFERENTIAL_SEEDS=$(or $(SEEDS),3) $(CARGO) test --profile $(PROFILE) --workspace --test livepatch differential -- --show-output
+
+histories: setup ## backports the fixes of 1,000 generated upstream histories in Go, and compares the daemon with real builds; SEED=7 COUNT=1 repeats one
+	@scripts/check-histories $$(scripts/build suture)/suture
 
 rollouts: ## twenty thousand simulated rollouts with faults, for each property (some minutes)
 	SUTURE_TEST_SEEDS=20000 $(CARGO) test --release --package suture-rollout --test rollout faults

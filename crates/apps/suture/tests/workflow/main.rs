@@ -38,6 +38,7 @@ scenarios! {
     fix_foreign_links
     fix_go_checkout
     fix_go_dependency
+    fix_go_histories
     fix_go_links
     fix_go_module
     fix_go_one_build
