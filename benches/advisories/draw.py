@@ -120,22 +120,22 @@ def examine(candidate: Candidate, advisories: list[Json], directory: str) -> lis
     """Returns the running and the fixed version."""
     module = candidate.module
     fixed = go(directory, "unavailable", candidate.fixed, "list", "-m", "-f", "{{.Version}}", f"{module}@{candidate.fixed}").strip()
-    listed = go(directory, "unavailable", "no list of versions", "list", "-m", "-retracted", "-versions", f"{module}@{fixed}").split()[2:]
+    listed = go(directory, "unavailable", fixed, "list", "-m", "-e", "-retracted", "-versions", f"{module}@{fixed}").split()
     releases = [version for version in listed if re.fullmatch(r"v[\d.]+(\+incompatible)?", version) and candidate.precedes_fix(version)]
     choices = sorted(releases, key=precedence)[-3:] or list(pseudo_versions(candidate, advisories, directory))
     if not choices:
         raise Skip("unavailable", "no affected version")
     versions = [choices[lot(f"{candidate.id} version") % len(choices)], fixed]
 
-    imports = "".join(f'import _ "{package}"\n' for package in candidate.packages)
-    Path(directory, "main.go").write_text(f"package main\n{imports}func main() {{}}\n")
     for version in versions:
-        Path(directory, "go.mod").write_text(f"module example.org/service\nrequire {module} {version}\n")
-        go(directory, "unavailable", version, "mod", "download", module)
-        owners = go(directory, "unavailable", f"a dependency of {version}", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}")
-        if (count := len(set(owners.split())) - 1) > MOST_MODULES:
+        Path(directory, "go.mod").write_text(f"module example.org/service\ngo 1.21\nrequire {module} {version}\n")
+        source = json.loads(go(directory, "unavailable", version, "mod", "download", "-json", f"{module}@{version}"))["Dir"]
+        packages = [package for package in candidate.packages if Path(source + package.removeprefix(module)).is_dir()]
+        listing = ["list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", *packages]
+        owners = go(directory, "unavailable", f"a dependency of {version}", *listing)
+        if (count := len(set(owners.split()))) > MOST_MODULES:
             raise Skip("large", f"{count} modules")
-        go(directory, "build", version, "build", "-trimpath", *candidate.packages)
+        go(directory, "build", version, "build", "-trimpath", *packages)
     return versions
 
 
