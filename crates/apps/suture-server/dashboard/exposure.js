@@ -88,6 +88,9 @@ function row(vulnerability) {
   const evidence = Object.entries(vulnerability.evidence ?? {}).map(([kind, number]) =>
     h("p.muted", {}, `${count(number)} ${EVIDENCE.get(kind) ?? kind}`),
   );
+  if (vulnerability.unconfirmed) {
+    evidence.push(h("p.muted", {}, `${count(vulnerability.unconfirmed)} with an unconfirmed backport`));
+  }
   const steps = next.map((step) => h("p", {}, withCode(step)));
   return h(
     "tr",

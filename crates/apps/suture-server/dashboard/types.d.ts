@@ -326,4 +326,5 @@ export type VulnerabilityView = Counts & {
   rollouts: Array<string>;
   severity?: string;
   title: string;
+  unconfirmed?: number | null;
 };

@@ -21,10 +21,10 @@ use suture_proposal::update::{FixStatus, Step, Target, Update};
 use suture_rehearsal::Settings;
 use toml::Table;
 
-use crate::Voice;
+use crate::Progress;
 use crate::machine::{scratch, write};
 use crate::patches::make::Maker;
-use crate::patches::{Supply, reason, rehearse};
+use crate::patches::{Sources, reason, rehearse};
 use crate::recipes::{self, REHEARSAL};
 
 /// The result for one recipe.
@@ -42,14 +42,14 @@ pub struct Checked {
 pub fn run(
     paths: &[PathBuf],
     running: &Path,
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<Vec<Checked>, Failure> {
     let mut all = Vec::new();
     for path in paths.iter().filter(|path| !path.ends_with(REHEARSAL)) {
         let recipe = recipes::read(path)?;
         if recipe.not_affected.is_some() || recipe.needs_restart.is_some() {
-            voice.note(&format!("{} has no change to check", path.display()));
+            progress.note(&format!("{} has no change to check", path.display()));
         } else {
             all.push((path, settings(path, &recipe)?, recipe));
         }
@@ -60,13 +60,13 @@ pub fn run(
         );
     }
     let update = update(all.iter().map(|(.., recipe)| recipe), running)?;
-    let made = Maker { supply, marks: None, local: &[], is_reviewed: false, voice }.make(&update)?;
+    let made = Maker { sources, marks: None, local: &[], is_reviewed: false, progress }.make(&update)?;
     let check = |(path, settings, Recipe { advisory, .. }): (&PathBuf, _, _)| {
         let failure = if let Some(FixStatus::Open(why)) = made.fates.get(&advisory) {
             Some(why.clone())
         } else {
-            voice.step(&format!("probing {advisory}"));
-            match probe(&advisory, (directory_of(path), settings), (&update, &made), supply, voice) {
+            progress.step(&format!("probing {advisory}"));
+            match probe(&advisory, (directory_of(path), settings), (&update, &made), sources, progress) {
                 Err(failure) if failure.code != INTERRUPTED => Some(reason(&failure)),
                 result => result?,
             }
@@ -149,8 +149,8 @@ fn probe(
     advisory: &str,
     (directory, settings): (&Path, Table),
     (update, made): (&Update, &Made),
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<Option<String>, Failure> {
     let (work, target) = (scratch()?, &update.targets[0]);
     let copy = |file: &Path, to: &Path| {
@@ -178,7 +178,7 @@ fn probe(
     write(&file, 0o644, settings.to_string())?;
     let bundle = made.bundle(update, &[], Authorship { by: "author", ..Authorship::default() });
     let bundle = bundle.map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?;
-    let summary = rehearse::with_file(&bundle, made, &file, supply, voice)?;
+    let summary = rehearse::with_file(&bundle, made, &file, sources, progress)?;
     let is_verified = summary.verified.covers([&target.build], advisory);
     Ok(summary
         .failure()

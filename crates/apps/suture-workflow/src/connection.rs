@@ -13,7 +13,7 @@ use suture_host::signer::BoxedSigner;
 use suture_host::{Failure, files};
 use suture_transport::{Endpoint, OperatorClient, secret};
 
-use crate::Voice;
+use crate::Progress;
 
 /// The code of a failure that may pass by itself.
 pub const UNAVAILABLE: &str = "unavailable";
@@ -33,7 +33,7 @@ pub struct Connection<'c> {
     login: RefCell<Option<(Instant, Credentials)>>,
     /// How long a request is repeated.
     pub timeout: Duration,
-    voice: &'c dyn Voice,
+    progress: &'c dyn Progress,
 }
 
 /// How an operator proves who they are.
@@ -50,7 +50,7 @@ impl<'c> Connection<'c> {
         urls: &str,
         ca: &Path,
         proof: impl FnOnce() -> Result<Proof, Failure>,
-        voice: &'c dyn Voice,
+        progress: &'c dyn Progress,
     ) -> Result<Self, Failure> {
         let urls_given = urls.split(',').map(|url| url.trim().to_owned()).collect();
         let endpoint = Endpoint { urls: urls_given, ca: files::read_text(ca, "the CA certificate")? };
@@ -61,7 +61,7 @@ impl<'c> Connection<'c> {
         })?;
         let client = OperatorClient::new(&endpoint)
             .map_err(|error| Failure::usage(format!("the server `{urls}` can't be used")).why(&error))?;
-        Ok(Self { client, fleet, proof: proof()?, login: RefCell::new(None), timeout: TIMEOUT, voice })
+        Ok(Self { client, fleet, proof: proof()?, login: RefCell::new(None), timeout: TIMEOUT, progress })
     }
 
     /// The id of the fleet.
@@ -160,7 +160,8 @@ impl<'c> Connection<'c> {
                 Err(failure) if failure.code == UNAVAILABLE && began.elapsed() < self.timeout => {
                     if !std::mem::replace(&mut is_noted, true) {
                         let why = failure.why.unwrap_or_default();
-                        self.voice.note(&format!("waiting up to {:?} for the server: {why}", self.timeout));
+                        self.progress
+                            .note(&format!("waiting up to {:?} for the server: {why}", self.timeout));
                     }
                     std::thread::sleep(REPEAT_AFTER);
                 }

@@ -22,16 +22,16 @@ use suture_proposal::advisories::{Advisories, Matches};
 
 use self::debian::Archives;
 pub(crate) use self::job::{Job, Rehearsal, package};
-use crate::Voice;
-use crate::supply::Supply;
+use crate::Progress;
+use crate::sources::Sources;
 
 /// What an ecosystem may consult to judge a component.
-pub(crate) struct Sources<'a> {
+pub(crate) struct Lookup<'a> {
     pub(crate) advisories: &'a mut Advisories,
     pub(crate) archives: &'a mut Archives,
     /// The codename of the distribution that the file is of.
     pub(crate) release: &'a str,
-    pub(crate) voice: &'a dyn Voice,
+    pub(crate) progress: &'a dyn Progress,
 }
 
 /// One ecosystem: it identifies components, orders their versions, finds their fixes and fetches their sources.
@@ -55,7 +55,7 @@ pub(crate) trait Registry: Identifier {
         _components: &[&Component],
         _archives: &mut Archives,
         _refreshes: bool,
-        _voice: &dyn Voice,
+        _voice: &dyn Progress,
     ) {
     }
 
@@ -65,8 +65,8 @@ pub(crate) trait Registry: Identifier {
     }
 
     /// The vulnerabilities of a component, and the version that fixes them.
-    fn find_fixes(&self, component: &Component, file: &LoadedFile, sources: &mut Sources<'_>) -> Matches {
-        sources.advisories.matches(self.name(), component, file)
+    fn find_fixes(&self, component: &Component, file: &LoadedFile, lookup: &mut Lookup<'_>) -> Matches {
+        lookup.advisories.matches(self.name(), component, file)
     }
 
     /// What one update covers. A patch replaces the earlier one of its file, so it must have all fixes of that file.
@@ -76,6 +76,11 @@ pub(crate) trait Registry: Identifier {
 
     /// How to get the fixed version without a live patch.
     fn upgrade(&self, component: &Component, to: &str) -> String;
+
+    /// The last patch release in the line of a version, if its registry answers.
+    fn newest_release(&self, _name: &str, _version: &str) -> Option<String> {
+        None
+    }
 
     /// Why a step is not even tried.
     fn obstacle(&self, job: &Job<'_>) -> Option<String>;
@@ -95,8 +100,8 @@ pub(crate) trait Registry: Identifier {
 
     /// The published source change, for a fix of which the pipeline has no diff.
     fn source_change(&self, job: &Job<'_>) -> Result<Vec<u8>, BuildError> {
-        let Supply { sources, archives, .. } = job.supply;
-        let origins = Origins { directory: sources.as_deref(), archives, ..Origins::default() };
+        let Sources { directory, archives, .. } = job.sources;
+        let origins = Origins { directory: directory.as_deref(), archives, ..Origins::default() };
         suture_builder::source_change(job.from, job.to, origins)
     }
 

@@ -20,16 +20,16 @@ use suture_host::software::{self, Running};
 use suture_host::trust::trust_dir;
 use suture_proposal::restart::Rebuild;
 use suture_proposal::update::{FixStatus, FixStatuses, Target, Update, merge};
-use suture_proposal::upstream::UpstreamTests;
+use suture_proposal::upstream::{PortReviews, UpstreamTests};
 
 pub use self::installed::undo as undo_restarts;
 use self::keeper::Keeper;
 pub(crate) use self::keeper::has_patches;
 pub use self::restart::{Restart, RestartState};
 use self::selection::{Scope, await_start, unknown};
-use crate::Voice;
+use crate::Progress;
 use crate::machine::{daemons, require_root};
-use crate::patches::Supply;
+use crate::patches::Sources;
 use crate::patches::make::obstacle;
 pub use crate::patches::records::Reasons;
 use crate::patches::records::{self, Records};
@@ -47,7 +47,7 @@ pub struct Request<'a> {
     /// A process by its name, unit or id, a package, or a vulnerability. Without one, everything.
     pub target: Option<&'a str>,
     /// Where updates come from.
-    pub supply: &'a Supply,
+    pub sources: &'a Sources,
     /// How long a new patch is watched.
     pub probation: Duration,
     /// Whether members of consensus groups are patched too.
@@ -113,6 +113,9 @@ pub struct Finding {
     /// Upstream's tests of the fixes in its patch.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tests: UpstreamTests,
+    /// How those fixes compare with upstream's releases.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub ports: PortReviews,
     #[serde(skip)]
     records: Records,
     /// Whether it has a patch, and another build may close more.
@@ -132,14 +135,14 @@ impl Finding {
             && self.update.targets.iter().any(|target| target.build == row.build)
     }
 
-    /// Lets the processes overrule the records. `unprotected` is the fate of a patch that a process doesn't run.
+    /// Lets the processes overrule the records. `unprotected` is the status of a patch that a process doesn't run.
     fn follow(&mut self, report: &Report, unprotected: Option<&FixStatus>) {
         let mut worst = BTreeMap::new();
         for row in report.verdicts.iter().filter(|row| self.explains(row)) {
             worst.entry(&row.id).or_insert(row);
         }
         for (id, row) in worst {
-            let fate = match (&row.verdict, self.fates.remove(id)) {
+            let status = match (&row.verdict, self.fates.remove(id)) {
                 (ScanVerdict::Patched, _) => Some(FixStatus::Live),
                 (ScanVerdict::NotAffected(_), _) => Some(FixStatus::NotInProgram),
                 (ScanVerdict::Accepted(accepted), _) => {
@@ -149,7 +152,7 @@ impl Finding {
                 (_, Some(FixStatus::Live | FixStatus::NotInProgram)) => unprotected.cloned(),
                 (_, recorded) => recorded,
             };
-            self.fates.extend(fate.map(|fate| (id.clone(), fate)));
+            self.fates.extend(status.map(|status| (id.clone(), status)));
         }
     }
 }
@@ -160,16 +163,16 @@ pub fn bundle_directories() -> [PathBuf; 2] {
 }
 
 /// The verdicts of `suture fix` for these processes, by the package lists and advisories that are here.
-pub fn verdicts(pids: &[i32], fixes: &[Fix], supply: &Supply, voice: &dyn Voice) -> Report {
+pub fn verdicts(pids: &[i32], fixes: &[Fix], sources: &Sources, progress: &dyn Progress) -> Report {
     let mut running = software::services(&daemons::by_name(pids).into_values().flatten().collect::<Vec<_>>());
-    judge(running.iter_mut(), fixes, (&mut Scanner::default(), supply, Data::Cached), voice).0
+    judge(running.iter_mut(), fixes, (&mut Scanner::default(), sources, Data::Cached), progress).0
 }
 
 fn judge<'a>(
     running: impl Iterator<Item = &'a mut Running>,
     fixes: &[Fix],
-    (search, supply, data): (&mut Scanner, &Supply, Data),
-    voice: &dyn Voice,
+    (search, sources, data): (&mut Scanner, &Sources, Data),
+    progress: &dyn Progress,
 ) -> (Report, Scanned) {
     let mut chosen = Vec::new();
     for running in running {
@@ -177,9 +180,21 @@ fn judge<'a>(
         chosen.push(&*running);
     }
     search.read_from(&chosen);
-    let mut scanned =
-        search.scan(&chosen.iter().map(|running| &running.service).collect::<Vec<_>>(), supply, data, voice);
+    let mut scanned = search.scan(
+        &chosen.iter().map(|running| &running.service).collect::<Vec<_>>(),
+        sources,
+        data,
+        progress,
+    );
     let patches: Vec<_> = fixes.iter().filter_map(|fix| fix.record.as_ref()).collect();
+    // The next patch for a build keeps the unconfirmed ports that the user has taken.
+    for update in &mut scanned.updates {
+        let earlier = patches.iter().filter(|record| !record.update.builds().is_disjoint(&update.builds()));
+        let taken = earlier.flat_map(|record| record.update.steps()).flat_map(|step| &step.fixes);
+        let taken: Vec<_> =
+            taken.filter(|(_, fix)| fix.takes_unconfirmed).map(|(id, _)| id.clone()).collect();
+        update.take_unconfirmed(&taken);
+    }
     for running in &chosen {
         records::apply(&mut scanned.scan, &running.service, &scanned.updates, &patches);
     }
@@ -212,11 +227,16 @@ impl Survey {
     }
 
     /// Judges the processes anew, and returns the updates that they lack.
-    fn look(&mut self, supply: &Supply, data: Data, voice: &dyn Voice) -> Result<Vec<Update>, Failure> {
+    fn look(
+        &mut self,
+        sources: &Sources,
+        data: Data,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Update>, Failure> {
         let fixes = fixes::read(&[], &bundle_directories(), None)?;
         let chosen = self.running.iter_mut().filter(|running| self.scope.includes(&running.service));
         let (mut report, Scanned { mut updates, advisories, rebuilds, .. }) =
-            judge(chosen, &fixes, (&mut self.scanner, supply, data), voice);
+            judge(chosen, &fixes, (&mut self.scanner, sources, data), progress);
         self.rebuilds = rebuilds;
         for row in report.verdicts.iter().filter(|row| row.doubt.is_some()) {
             if let Some(rebuild) = self.rebuilds.get_mut(&row.build) {
@@ -267,7 +287,7 @@ impl Survey {
 
 impl Request<'_> {
     /// Lists the vulnerabilities, and changes no process.
-    pub fn survey(&self, voice: &dyn Voice) -> Result<Survey, Failure> {
+    pub fn survey(&self, progress: &dyn Progress) -> Result<Survey, Failure> {
         require_root("fix")?;
         await_start(self.target)?;
         let (scope, running) = Scope::of(self.target)?;
@@ -286,11 +306,12 @@ impl Request<'_> {
             scanner,
         };
         let keeper = Keeper::read()?;
-        for update in survey.look(self.supply, Data::Refreshed, voice)? {
+        for update in survey.look(self.sources, Data::Refreshed, progress)? {
             let mut finding = self.finding(update, &survey.running, &keeper);
             finding.follow(&survey.report, None);
-            if keeper.neglects(&finding.update) {
-                finding.fates.retain(|_, fate| *fate != FixStatus::Live);
+            let is_unjudged = keeper.is_unjudged(&finding.update) && finding.records.conclusive().is_none();
+            if is_unjudged || keeper.neglects(&finding.update) {
+                finding.fates.retain(|_, status| *status != FixStatus::Live);
             }
             for row in survey.report.verdicts.iter_mut().filter(|row| row.verdict == ScanVerdict::Open) {
                 if finding.explains(row) && !finding.fates.contains_key(&row.id) {
@@ -318,11 +339,14 @@ impl Request<'_> {
             .collect();
         let has_jar = update.targets.iter().any(Target::is_jar);
         let jvms: Vec<_> = processes.values().flatten().copied().filter(|_| has_jar).collect();
-        let records = Records::of_machine(&update, self.supply, &jvms);
+        let records = Records::of_machine(&update, self.sources, &jvms);
         let (fates, refused_before, missing_tools, is_retried) = Default::default();
+        let kept = keeper.record_of(&update);
+        let (tests, ports) = kept.map(|kept| (kept.tests.clone(), kept.ports.clone())).unwrap_or_default();
         let mut finding = Finding {
-            recipes: crate::recipes::used(&update, self.supply),
-            tests: keeper.tests_of(&update),
+            recipes: crate::recipes::used(&update, self.sources),
+            tests,
+            ports,
             update,
             processes,
             packages,
@@ -346,14 +370,14 @@ impl Request<'_> {
             .iter()
             .flat_map(|target| target.steps.iter().map(move |step| (target, step)))
         {
-            match unsupported_go(target, running).or(obstacle(target, step, self.supply)).or(grouped.clone())
+            match unsupported_go(target, running).or(obstacle(target, step, self.sources)).or(grouped.clone())
             {
                 Some(why) => merge(&mut finding.fates, step.all(&FixStatus::Open(why))),
                 None => {
                     for id in &step.holes {
                         match step.needs_restart(id) {
                             Some(why) => {
-                                merge(&mut finding.fates, [(id.clone(), FixStatus::Open(why))].into())
+                                merge(&mut finding.fates, [(id.clone(), FixStatus::Open(why))].into());
                             }
                             None => tried.extend([id.clone()]),
                         }
@@ -362,17 +386,16 @@ impl Request<'_> {
             }
         }
         finding.fates.retain(|id, _| !tried.contains(id));
-        let kept = keeper.fates_of(&finding.update);
         if let Some(fates) = keeper.in_force(&finding.update, finding.processes.values().flatten()) {
             finding.fates = fates;
             let known = finding.records.conclusive().filter(|_| !self.again);
             for id in tried
                 .iter()
-                .filter(|id| matches!(kept.and_then(|kept| kept.get(*id)), Some(FixStatus::Open(_))))
+                .filter(|id| matches!(kept.and_then(|kept| kept.fates.get(*id)), Some(FixStatus::Open(_))))
             {
                 match known.as_ref().map(|known| known.get(id)) {
                     Some(Some(open @ FixStatus::Open(_))) => {
-                        drop(finding.fates.insert(id.clone(), open.clone()))
+                        drop(finding.fates.insert(id.clone(), open.clone()));
                     }
                     Some(_) => {}
                     None if self.restarts && !self.again && finding.records.has_same_inputs() => {}
@@ -386,7 +409,7 @@ impl Request<'_> {
         {
             finding.fates.extend(known.into_iter().filter(|(id, _)| tried.contains(id)));
         } else if !tried.is_empty() && kept.is_none() {
-            finding.missing_tools = MissingTools::to_build(&finding.update, self.supply);
+            finding.missing_tools = MissingTools::to_build(&finding.update, self.sources);
             if let Some(why) = finding.missing_tools.obstacle() {
                 finding.fates.extend(tried.into_iter().map(|id| (id, FixStatus::Open(why.clone()))));
             }
@@ -405,7 +428,7 @@ impl Request<'_> {
 }
 
 /// Takes back the patches that a word names, or all. Returns their titles.
-pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec<String>, Failure> {
+pub fn undo(target: Option<&str>, is_dry: bool, progress: &dyn Progress) -> Result<Vec<String>, Failure> {
     require_root("fix")?;
-    if is_dry { Keeper::read() } else { Keeper::locked(voice) }?.remove(target, is_dry, voice)
+    if is_dry { Keeper::read() } else { Keeper::locked(progress) }?.remove(target, is_dry, progress)
 }

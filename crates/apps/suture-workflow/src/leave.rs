@@ -26,7 +26,7 @@ use self::patches::Processes;
 pub use self::patches::{Outcome, Protection, reapplied};
 use self::removal::Ownership;
 pub use self::removal::{Action, Entry};
-use crate::Voice;
+use crate::Progress;
 use crate::fix::{installed, keeper};
 use crate::machine::footprint::{self, TRUST};
 use crate::machine::require_root;
@@ -196,16 +196,16 @@ impl Request {
     }
 
     /// Leaves, by the state of the machine at this moment.
-    pub fn carry_out(self, voice: &dyn Voice) -> Result<Departure, Failure> {
+    pub fn carry_out(self, progress: &dyn Progress) -> Result<Departure, Failure> {
         require_root("leave")?;
         let _lock = footprint::lock_to_remove()?;
-        Act::within("node.leave", &|text| voice.note(text), |_| {
-            let mut departure = self.stop_agents(voice)?;
-            patches::revert(&departure.patches, voice)?;
+        Act::within("node.leave", &|text| progress.note(text), |_| {
+            let mut departure = self.stop_agents(progress)?;
+            patches::revert(&departure.patches, progress)?;
             departure.server = departure.tell_server();
             if let Some(Notice::NotRetired { command, .. }) = &departure.server {
                 // After an interruption, no file may be left that has the name.
-                voice.step(&format!("going on without the server, which needs `{command}`"));
+                progress.step(&format!("going on without the server, which needs `{command}`"));
             }
             departure.files.iter().try_for_each(Entry::carry_out)?;
             if units::has_systemd() {
@@ -217,14 +217,14 @@ impl Request {
     }
 
     /// An order can arrive until the agent has stopped, so the machine is surveyed once more.
-    fn stop_agents(self, voice: &dyn Voice) -> Result<Departure, Failure> {
+    fn stop_agents(self, progress: &dyn Progress) -> Result<Departure, Failure> {
         let was_active = node_state().is_in_use();
         let before = self.look(was_active)?;
         before.require_possible()?;
         let mut stopped = Vec::new();
         let stop = |unit: &'static Unit| {
             let was_running = state_of(unit).is_in_use();
-            voice.step(&format!("stopping {}", unit.name));
+            progress.step(&format!("stopping {}", unit.name));
             if unit.is_known() || !units::has_systemd() {
                 unit.stop()?;
             }

@@ -21,14 +21,14 @@ pub mod patches;
 pub mod prerequisites;
 mod recipes;
 pub mod scan;
-mod supply;
+mod sources;
 pub mod team;
 mod updates;
 
 pub use machine::footprint;
 
-/// How work that takes long speaks to the user.
-pub trait Voice {
+/// Receives the steps and notes of long work.
+pub trait Progress {
     /// Says what is being done now.
     fn step(&self, what: &str);
     /// Says something that the user should know.

@@ -6,5 +6,5 @@ mod ports;
 pub(crate) mod records;
 pub(crate) mod rehearse;
 
-pub use crate::supply::{AdvisoryOrigin, Supply};
-pub(crate) use crate::supply::{failure, reason};
+pub use crate::sources::{AdvisoryOrigin, Sources};
+pub(crate) use crate::sources::{failure, reason};

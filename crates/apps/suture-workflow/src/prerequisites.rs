@@ -9,7 +9,7 @@ use suture_host::diagnosis::untested_go;
 use suture_host::software::Running;
 use suture_proposal::update::{Step, Target, Update};
 
-use crate::patches::Supply;
+use crate::patches::Sources;
 use crate::patches::make::obstacle;
 
 /// A program that a build runs.
@@ -51,10 +51,10 @@ pub struct MissingTools {
 
 impl MissingTools {
     /// For the build of an update.
-    pub(crate) fn to_build(update: &Update, supply: &Supply) -> Self {
+    pub(crate) fn to_build(update: &Update, sources: &Sources) -> Self {
         let mut tools = Self::default();
         for target in &update.targets {
-            for step in target.steps.iter().filter(|step| obstacle(target, step, supply).is_none()) {
+            for step in target.steps.iter().filter(|step| obstacle(target, step, sources).is_none()) {
                 tools.add(target, step);
             }
         }
@@ -64,12 +64,12 @@ impl MissingTools {
     }
 
     /// For its build and its rehearsal, which runs in a sandbox, and compiles a loader for jars.
-    pub(crate) fn to_propose(update: &Update, supply: &Supply) -> Self {
-        let mut tools = Self::to_build(update, supply);
+    pub(crate) fn to_propose(update: &Update, sources: &Sources) -> Self {
+        let mut tools = Self::to_build(update, sources);
         let tried = update
             .targets
             .iter()
-            .flat_map(|target| target.steps.iter().filter(|step| obstacle(target, step, supply).is_none()));
+            .flat_map(|target| target.steps.iter().filter(|step| obstacle(target, step, sources).is_none()));
         for step in tried {
             let loader = (step.from.ecosystem == Ecosystem::Maven).then_some(JAVAC);
             tools.required.extend([BWRAP].into_iter().chain(loader).filter(|tool| tool.is_missing()));

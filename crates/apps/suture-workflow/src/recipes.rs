@@ -12,7 +12,7 @@ use suture_host::{Failure, files};
 use suture_proposal::update::Update;
 use walkdir::{DirEntry, WalkDir};
 
-use crate::supply::Supply;
+use crate::sources::Sources;
 
 /// The rehearsal file that the recipes of a directory share.
 pub(crate) const REHEARSAL: &str = "rehearsal.toml";
@@ -21,10 +21,14 @@ pub(crate) const FOLDER: &str = "recipes";
 const SHIPPED: &[&str] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
 
 /// The shipped recipes and then the user's, with the files that can't be used.
-pub(crate) fn all(supply: &Supply) -> (Vec<Recipe>, Vec<Gap>) {
-    let shipped = SHIPPED.iter().filter(|_| !supply.own_recipes_only).flat_map(|text| Recipe::parse(text));
-    let (own, gaps) = own(supply);
+pub(crate) fn all(sources: &Sources) -> (Vec<Recipe>, Vec<Gap>) {
+    let shipped = SHIPPED.iter().filter(|_| !sources.own_recipes_only).flat_map(|text| Recipe::parse(text));
+    let (own, gaps) = own(sources);
     (shipped.chain(own.into_iter().map(|(_, recipe)| recipe)).collect(), gaps)
+}
+
+pub(crate) fn is_shipped(recipe: &Recipe) -> bool {
+    SHIPPED.iter().any(|text| text.contains(&recipe.advisory) && Recipe::parse(text).as_ref() == Ok(recipe))
 }
 
 /// A recipe that a build will use.
@@ -39,8 +43,8 @@ pub struct UsedRecipe {
 }
 
 /// The recipes that change code for an update, by the ids of their vulnerabilities.
-pub(crate) fn used(update: &Update, supply: &Supply) -> BTreeMap<String, UsedRecipe> {
-    let own = LazyCell::new(|| own(supply).0);
+pub(crate) fn used(update: &Update, sources: &Sources) -> BTreeMap<String, UsedRecipe> {
+    let own = LazyCell::new(|| own(sources).0);
     let recipes =
         update.steps().flat_map(|step| step.holes.iter().filter_map(|id| Some((id, step.recipe(id)?))));
     let describe = |(id, recipe): (&String, &Recipe)| {
@@ -51,8 +55,8 @@ pub(crate) fn used(update: &Update, supply: &Supply) -> BTreeMap<String, UsedRec
 }
 
 /// The user's recipes, and the files that can't be used.
-fn own(supply: &Supply) -> (Vec<(PathBuf, Recipe)>, Vec<Gap>) {
-    let (mut recipes, mut gaps, top) = (Vec::new(), Vec::new(), supply.place(FOLDER));
+fn own(sources: &Sources) -> (Vec<(PathBuf, Recipe)>, Vec<Gap>) {
+    let (mut recipes, mut gaps, top) = (Vec::new(), Vec::new(), sources.place(FOLDER));
     let is_visible = |entry: &DirEntry| !entry.file_name().as_encoded_bytes().starts_with(b".");
     let entries =
         WalkDir::new(&top).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_visible);
@@ -78,7 +82,7 @@ fn read_protected(path: &Path) -> Result<Recipe, Gap> {
             format!("the recipe is ignored, because other users can change it: {why}"),
             format!(
                 "review it, and keep it where only you or root can write, such as {}/{FOLDER}",
-                Supply::SOURCES
+                Sources::SOURCES
             ),
         ));
     }

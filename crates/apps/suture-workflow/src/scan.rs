@@ -34,10 +34,10 @@ use self::report::Unchecked;
 use self::updates::Updates;
 use self::versions::Checkout;
 pub use self::versions::FoundVersion;
-use crate::Voice;
+use crate::Progress;
 use crate::ecosystems::debian::{self, Archives};
-use crate::ecosystems::{self, Sources, registry};
-use crate::patches::Supply;
+use crate::ecosystems::{self, Lookup, registry};
+use crate::patches::Sources;
 
 /// Whether a scan first fetches package lists and advisories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,8 +77,8 @@ struct Subject<'a> {
 pub(crate) fn introduced(
     update: &Update,
     raised: &[Component],
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> BTreeMap<String, Vulnerability> {
     // The scan has judged the steps themselves. Only the build knows their dependencies.
     let is_dependency = |component: &&Component| update.steps().all(|step| step.from.name != component.name);
@@ -87,9 +87,9 @@ pub(crate) fn introduced(
     if !components.is_empty() {
         let file = LoadedFile { path: update.subject.clone(), components, ..LoadedFile::default() };
         let service = Service { files: vec![file], ..Service::default() };
-        let scan = Scanner::default().scan(&[&service], supply, Data::Cached, voice).scan;
+        let scan = Scanner::default().scan(&[&service], sources, Data::Cached, progress).scan;
         for sentence in Unchecked::of(&scan, [&service].into_iter()).sentences() {
-            voice.note(&format!("a dependency that the patch raises is not checked: {sentence}"));
+            progress.note(&format!("a dependency that the patch raises is not checked: {sentence}"));
         }
         found.extend(scan.vulnerabilities);
     }
@@ -111,9 +111,9 @@ impl Scanner {
     pub(crate) fn scan(
         &mut self,
         services: &[&Service],
-        supply: &Supply,
+        sources: &Sources,
         data: Data,
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Scanned {
         let files =
             || services.iter().flat_map(|service| service.files.iter().map(move |file| (*service, file)));
@@ -122,23 +122,23 @@ impl Scanner {
             let running: Vec<_> =
                 all.filter(|component| component.ecosystem == registry.ecosystem()).collect();
             if !running.is_empty() {
-                registry.look_up(&running, &mut self.archives, data == Data::Refreshed, voice);
+                registry.look_up(&running, &mut self.archives, data == Data::Refreshed, progress);
             }
         }
         let mut checkouts = BTreeMap::new();
         for (service, file) in files() {
             let running = self.programs.get(&file.build).map_or(&[][..], Vec::as_slice);
             checkouts.entry(service.key_of(file)).or_insert_with(|| {
-                (file, &*service.release, Checkout::of(file, running, supply, data, voice))
+                (file, &*service.release, Checkout::of(file, running, sources, data, progress))
             });
         }
         let found: Vec<_> = checkouts.values().flat_map(|(.., checkout)| checkout.components()).collect();
         let components = checkouts.values().flat_map(|(file, release, _)| {
             self.subject(file, release).components.into_iter().chain(&file.built_using)
         });
-        let mut feeds = Feeds::read(components.chain(&found), supply, data, voice);
+        let mut feeds = Feeds::read(components.chain(&found), sources, data, progress);
         let mut scan = Scan { sources: feeds.sources(), gaps: feeds.unreadable.clone(), ..Scan::default() };
-        let (recipes, unusable) = crate::recipes::all(supply);
+        let (recipes, unusable) = crate::recipes::all(sources);
         for recipe in recipes {
             feeds.advisories.add_recipe(recipe);
         }
@@ -170,14 +170,14 @@ impl Scanner {
                     continue;
                 };
                 gaps.extend(feeds.gap(registry, &file.path));
-                let mut sources = Sources {
+                let mut lookup = Lookup {
                     advisories: &mut feeds.advisories,
                     archives: &mut self.archives,
                     release,
-                    voice,
+                    progress,
                 };
-                let mut matches = registry.find_fixes(component, file, &mut sources);
-                debian::credit_backports(component, file, &sources, &mut matches);
+                let mut matches = registry.find_fixes(component, file, &mut lookup);
+                debian::credit_backports(component, file, &lookup, &mut matches);
                 if file.components.contains(component) {
                     updates.add(registry.subject(component, file), file, &matches);
                 }
@@ -194,7 +194,11 @@ impl Scanner {
             scan.files.values().flat_map(|file| &file.findings).map(|finding| &finding.id).collect();
         let advisories = feeds.rated(&ids);
         scan.vulnerabilities = ids.into_iter().map(|id| (id.clone(), advisories.vulnerability(id))).collect();
-        Scanned { scan, updates: updates.finish(&advisories), advisories, versions, rebuilds }
+        let mut updates = updates.finish(&advisories);
+        for update in &mut updates {
+            update.take_unconfirmed(&sources.unconfirmed);
+        }
+        Scanned { scan, updates, advisories, versions, rebuilds }
     }
 
     /// Checks for a reviewer that each step leads forward, and that a package's update has the `claimed` fixes.
@@ -202,8 +206,8 @@ impl Scanner {
         &mut self,
         update: &Update,
         claimed: &[&str],
-        supply: &Supply,
-        voice: &dyn Voice,
+        sources: &Sources,
+        progress: &dyn Progress,
     ) -> Result<(), String> {
         let steps = || {
             update.steps().filter(|step| step.is_plain()).filter_map(|step| Some((step, step.to.as_deref()?)))
@@ -224,7 +228,7 @@ impl Scanner {
                 let components = vec![Component { version: version.to_owned(), ..step.from.clone() }];
                 let files = vec![LoadedFile { components, ..LoadedFile::default() }];
                 let service = Service { release: Archives::release(), files, ..Service::default() };
-                self.scan(&[&service], supply, std::mem::replace(&mut data, Data::Cached), voice)
+                self.scan(&[&service], sources, std::mem::replace(&mut data, Data::Cached), progress)
                     .scan
                     .files
                     .into_values()

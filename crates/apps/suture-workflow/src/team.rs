@@ -13,6 +13,7 @@ mod member;
 pub mod people;
 pub mod propose;
 mod restarts;
+mod scans;
 
 pub use login::Login;
 pub use member::Member;

@@ -12,7 +12,7 @@ use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::restart::{Constraints, Planner};
 use suture_proposal::update::{FixStatus, FixStatuses, Target, Update};
 
-use crate::ecosystems::Job;
+use crate::ecosystems::{Job, registry};
 use crate::machine::{long_way, scratch};
 use crate::patches::make::Maker;
 use crate::scan::{Data, Scanner};
@@ -33,9 +33,17 @@ pub(crate) struct Remade {
 
 impl Remade {
     fn improves_on(&self, other: &Self) -> bool {
-        let mut closed = other.made.fates.iter().filter(|(_, fate)| **fate == FixStatus::Restart);
+        let mut closed = other.made.fates.iter().filter(|(_, status)| **status == FixStatus::Restart);
         self.update.introduces.len() < other.update.introduces.len()
-            && closed.all(|(id, fate)| self.made.fates.get(id) == Some(fate))
+            && closed.all(|(id, status)| self.made.fates.get(id) == Some(status))
+    }
+}
+
+/// Looks up the newest patch releases of the components that a restart fixes.
+pub(crate) fn look_ahead(planner: &mut Planner<'_>) {
+    for step in planner.plan(&Constraints::default()).0.steps().filter(|step| !step.holes.is_empty()) {
+        let newest = || registry(step.from.ecosystem)?.newest_release(&step.from.name, step.to.as_ref()?);
+        planner.newest.extend(newest().map(|version| (step.from.name.clone(), version)));
     }
 }
 
@@ -118,7 +126,7 @@ impl Maker<'_> {
             let jobs = target
                 .steps
                 .iter()
-                .map(|step| Job::of(target, step, self.supply))
+                .map(|step| Job::of(target, step, self.sources))
                 .collect::<Result<Vec<_>, _>>()?;
             Ok(Replacement {
                 path: target.path.clone(),
@@ -140,13 +148,13 @@ impl Maker<'_> {
                 .map_err(Failure::usage)?,
             beside: beside.to_vec(),
             is_local: !self.local.is_empty(),
-            sources: self.supply.sources.clone(),
-            cache: self.supply.cache.clone(),
+            sources: self.sources.directory.clone(),
+            cache: self.sources.cache.clone(),
             none_critical: suture_proposal::marks::none_critical(self.marks),
             output: output.clone(),
         };
-        self.voice.step(&format!("making the full update to {}", update.to));
-        match long_way::build(Subject::Release(order), None, false, self.voice)? {
+        self.progress.step(&format!("making the full update to {}", update.to));
+        match long_way::build(Subject::Release(order), None, false, self.progress)? {
             Outcome::Release(packed @ Packed::Written(_)) => {
                 Ok((packed, files::read(&output, "the full update")?))
             }
@@ -168,14 +176,14 @@ impl Maker<'_> {
             return Err(Failure::usage(format!("the new {} doesn't record its version", blank.path)));
         }
         let service = Service { files, ..Service::default() };
-        let scanned = Scanner::default().scan(&[&service], self.supply, Data::Cached, self.voice);
+        let scanned = Scanner::default().scan(&[&service], self.sources, Data::Cached, self.progress);
         let findings = scanned.scan.files.values().flat_map(|file| &file.findings);
         let mut remedies = Vec::new();
         for finding in findings.filter(|finding| !matches!(finding.impact, Impact::NotAffected(_))) {
             match fates.get_mut(&finding.id) {
                 Some(FixStatus::Open(_)) => {}
-                Some(fate) => {
-                    *fate = FixStatus::Open(format!(
+                Some(status) => {
+                    *status = FixStatus::Open(format!(
                         "{} {} has it too",
                         finding.component.name, finding.component.version
                     ));
@@ -198,7 +206,7 @@ impl Maker<'_> {
             ..Origin::default()
         };
         let mut closed = fates.clone();
-        closed.retain(|_, fate| *fate == FixStatus::Restart);
+        closed.retain(|_, status| *status == FixStatus::Restart);
         let delta = Delta { bytes, facts, fixed_build: None, origin, diff: String::new(), fates: closed };
         Ok(Remade {
             update,

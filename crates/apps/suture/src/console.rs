@@ -24,12 +24,12 @@ pub(crate) struct Console {
 }
 
 /// A progress spinner, which is cleared when dropped.
-pub(crate) struct Progress(ProgressBar);
+pub(crate) struct Spinner(ProgressBar);
 
 /// Shows the current step of long work in one line, without details. A file gets a line for each step that isn't indented.
 pub(crate) struct BriefProgress<'a> {
     console: &'a Console,
-    current: RefCell<Option<(String, Progress)>>,
+    current: RefCell<Option<(String, Spinner)>>,
 }
 
 /// The delay before the spinner appears.
@@ -162,7 +162,7 @@ impl Console {
     }
 }
 
-impl suture_workflow::Voice for Console {
+impl suture_workflow::Progress for Console {
     fn step(&self, what: &str) {
         let line = if self.colour_for(&io::stderr()) {
             format!("\x1b[2m{}\x1b[0m", clean(what))
@@ -184,21 +184,21 @@ impl<'a> BriefProgress<'a> {
     }
 }
 
-impl suture_workflow::Voice for BriefProgress<'_> {
+impl suture_workflow::Progress for BriefProgress<'_> {
     fn step(&self, what: &str) {
         let mut current = self.current.borrow_mut();
-        if let Some((part, (step, Progress(bar)))) = what.strip_prefix(' ').zip(current.as_ref()) {
+        if let Some((part, (step, Spinner(bar)))) = what.strip_prefix(' ').zip(current.as_ref()) {
             bar.set_message(clean(&format!("{step}: {}", part.trim())));
         } else {
             // The old spinner must be gone before the next one draws.
             *current = None;
-            *current = Some((what.to_owned(), Progress::step(&clean(what))));
+            *current = Some((what.to_owned(), Spinner::step(&clean(what))));
         }
     }
 
     fn note(&self, text: &str) {
         match self.current.borrow().as_ref() {
-            Some((_, Progress(bar))) => bar.suspend(|| self.console.note(text)),
+            Some((_, Spinner(bar))) => bar.suspend(|| self.console.note(text)),
             None => self.console.note(text),
         }
     }
@@ -206,7 +206,7 @@ impl suture_workflow::Voice for BriefProgress<'_> {
     fn detail(&self, _: &str) {}
 }
 
-impl Progress {
+impl Spinner {
     /// Shows that `what` is being done, on a terminal, if it takes more than a second.
     pub(crate) fn start(what: &str) -> Self {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
@@ -236,7 +236,7 @@ impl Progress {
     }
 }
 
-impl Drop for Progress {
+impl Drop for Spinner {
     fn drop(&mut self) {
         self.0.finish_and_clear();
     }

@@ -112,6 +112,7 @@ fn no_patch() -> PatchFacts {
         types: 0,
         critical: 0,
         unmatched: 0,
+        unconfirmed: 0,
         layouts: 0,
         hooks: false,
         encrypted: false,

@@ -182,6 +182,7 @@ fn class_only_facts(found: &Classification) -> PatchFacts {
         types: 0,
         critical: 0,
         unmatched: 0,
+        unconfirmed: 0,
         layouts: 0,
         hooks: true,
         encrypted: false,

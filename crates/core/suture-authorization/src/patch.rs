@@ -33,6 +33,8 @@ pub struct Patch {
     pub vulnerabilities: Vec<String>,
     /// Those of the same update that it leaves open.
     pub left_open: BTreeSet<String>,
+    /// The vulnerabilities whose backport is unconfirmed.
+    pub unconfirmed: BTreeSet<String>,
     /// For each delta that is made from an update of a package: that version, by the delta's id.
     pub updates: BTreeMap<String, String>,
     /// The title from its dossier.
@@ -98,6 +100,7 @@ impl Patch {
             case: self.case.clone(),
             method: self.method,
             left_open: self.left_open.clone(),
+            unconfirmed: self.unconfirmed.clone(),
             has_only_jars: self.facts().all(Facts::is_of_jar),
             parts: parts.collect(),
         }
@@ -127,6 +130,7 @@ fn bare(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
         case: None,
         vulnerabilities: Vec::new(),
         left_open: BTreeSet::new(),
+        unconfirmed: BTreeSet::new(),
         updates: BTreeMap::new(),
         title: None,
         compatibility: Compatibility::default(),
@@ -161,6 +165,7 @@ fn bundle(digest: Digest, bytes: &[u8]) -> Result<Patch, PatchError> {
         case,
         vulnerabilities,
         left_open: dossier.answers.left_open(),
+        unconfirmed: dossier.answers.unconfirmed(),
         updates,
         title,
         compatibility,

@@ -72,21 +72,6 @@ pub fn changed_sources([old, new]: [&Jar<&[u8]>; 2]) -> BTreeSet<String> {
     differing.filter_map(source).collect()
 }
 
-/// The source files in which two releases differ in a method or a constructor. A new constant of an enum changes neither.
-pub fn changed_behaviour([old, new]: [&Jar<&[u8]>; 2]) -> BTreeSet<String> {
-    let differing = new.names().filter(|path| is_class(path) && old.summary(path) != new.summary(path));
-    let source = |path: &str| {
-        let [old, new] = [old, new].map(|jar| Class::read(&jar.read(path).ok()?).ok());
-        let (old, new) = old.zip(new)?;
-        let is_enum = new.parent.as_deref() == Some("java/lang/Enum");
-        let lists_constants = |method: &Method| is_enum && ["<clinit>", "$values"].contains(&&*method.name);
-        let mut methods = new.methods.iter().filter(|method| !lists_constants(method));
-        let is_changed = methods.any(|method| old.method(&method.name, &method.descriptor) != Some(method));
-        is_changed.then(|| names::file(&new))
-    };
-    differing.filter_map(source).collect()
-}
-
 fn class(files: [&[u8]; 3]) -> Result<Vec<u8>, String> {
     let [running, twin, fixed] = files.map(|file| Class::read(file).map_err(|error| error.to_string()));
     let (running, twin, fixed) = (running?, twin?, fixed?);

@@ -37,6 +37,7 @@ mod lower;
 mod moved_steps;
 mod names;
 mod numbered;
+pub mod reach;
 mod removed;
 mod renaming;
 mod report;

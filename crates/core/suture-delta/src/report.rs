@@ -64,6 +64,9 @@ pub struct Report {
     /// It guides the choice of fixes, and is no part of the document or of a delta.
     #[serde(skip)]
     pub parked: Parked,
+    /// The refused Go structs that have gained or lost a field. Like `parked`, they aren't stored.
+    #[serde(skip)]
+    pub with_other_fields: BTreeSet<String>,
 }
 
 /// The changed code in which a goroutine may stay for as long as a connection lasts.

@@ -172,6 +172,9 @@ pub struct VulnerabilityView {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(value_type = BTreeMap<String, u64>)]
     pub evidence: BTreeMap<PatchEvidence, u64>,
+    /// How many of the patched processes have an unconfirmed backport.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unconfirmed: Option<u64>,
     /// The images that have it, and whose pods in the whole cluster all run its patch.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub protected_images: BTreeSet<String>,

@@ -23,6 +23,9 @@ pub struct Scan {
     /// If a builder has made it, the seconds between that builder's scans.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub interval_seconds: Option<u32>,
+    /// By the SHA-256 of a bundle, the vulnerabilities whose advisory or recipe has changed since it was made.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub stale: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// The result for one program, library or jar.

@@ -24,7 +24,7 @@ mod stores;
 mod types;
 mod variables;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use suture_delta::go::{BaseCode, OldCode, Stores};
@@ -65,6 +65,7 @@ pub(crate) struct Changes<'p, 'd> {
     /// The functions of the old and of the new build that have to end before a switch to the other.
     pub(crate) awaited: [BTreeMap<Id, Wait>; 2],
     pub(crate) parked: Parked,
+    pub(crate) with_other_fields: BTreeSet<String>,
     pub(crate) already_run: Vec<AlreadyRun>,
     pub(crate) stores: Stores,
     pub(crate) data: Vec<DataChange>,
@@ -168,6 +169,7 @@ impl<'p, 'd> Changes<'p, 'd> {
             data: variables.changes,
             awaited,
             parked,
+            with_other_fields: types.with_other_fields,
             already_run: Vec::new(),
             stores,
             notes,

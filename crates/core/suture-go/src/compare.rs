@@ -89,6 +89,7 @@ pub fn compare(old: GoBuild<'_, '_>, new: GoBuild<'_, '_>, options: &Options, jo
                 || Changes::find(&before, &after, options),
             );
             parked.clone_from(&changes.parked);
+            report.with_other_fields.clone_from(&changes.with_other_fields);
             if let Some(shipped) = &shipped {
                 shipped.adopt(&mut changes);
             }

@@ -15,6 +15,8 @@ pub struct Fix {
     pub method: Method,
     /// The ids of the other vulnerabilities of its update, which it leaves open.
     pub left_open: BTreeSet<String>,
+    /// The ids of those whose backport is unconfirmed.
+    pub unconfirmed: BTreeSet<String>,
     /// Whether it changes only jars.
     pub has_only_jars: bool,
     /// What it does to each build.

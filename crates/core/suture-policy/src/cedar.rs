@@ -192,6 +192,7 @@ fn patch_record(patch: &PatchFacts, class: Class) -> Value {
         ("types", long(patch.types)),
         ("critical", long(patch.critical)),
         ("unmatched", long(patch.unmatched)),
+        ("unconfirmed", long(patch.unconfirmed)),
         ("layouts", long(patch.layouts)),
         ("hooks", Value::new_bool(patch.hooks)),
         ("encrypted", Value::new_bool(patch.encrypted)),

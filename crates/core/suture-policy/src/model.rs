@@ -164,6 +164,9 @@ pub struct PatchFacts {
     /// Patterns of `suture.toml` that mark nothing.
     #[serde(default)]
     pub unmatched: u64,
+    /// Backports that aren't known to have the whole fix.
+    #[serde(default)]
+    pub unconfirmed: u64,
     /// Types whose layout changed.
     pub layouts: u64,
     /// Hooks convert every value of these types.

@@ -12,7 +12,7 @@ use suture_fleet_api::software::Component;
 use crate::answers::{Authorship, derive};
 use crate::plan::Plan;
 use crate::update::{FixStatus, FixStatuses, Update};
-use crate::upstream::UpstreamTests;
+use crate::upstream::{PortReviews, UpstreamTests};
 
 const RECORD: &str = "documents/proposal.json";
 const PLAN: &str = "documents/plan.toml";
@@ -35,6 +35,8 @@ pub struct Made {
     pub raised_in: BTreeMap<String, Vec<Component>>,
     /// Upstream's tests of the ported fixes that go live.
     pub tests: UpstreamTests,
+    /// How those ports compare with upstream's releases.
+    pub ports: PortReviews,
     /// The old code that leaves other vulnerabilities open, but not these.
     pub unrelated_code: UnrelatedCode,
     /// Whether the same inputs would leave the same vulnerabilities open. After a failed download, they may not.
@@ -77,12 +79,27 @@ pub struct Record {
     /// Upstream's tests of the ported fixes that go live, as they ran for the author.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tests: UpstreamTests,
+    /// How those ports compare with upstream's releases.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ports: PortReviews,
     /// The old code that leaves other vulnerabilities open, but not these.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unrelated_code: UnrelatedCode,
 }
 
 impl Record {
+    /// Whether an earlier release has made its ports, without comparing them with the fixed releases.
+    pub fn is_unjudged(&self) -> bool {
+        self.ports.is_empty() && !self.tests.is_empty()
+    }
+
+    /// Why the port for a vulnerability is unconfirmed.
+    pub fn doubt(&self, id: &str) -> Option<&str> {
+        let earlier =
+            "an earlier release of Suture has made the port, and didn't compare it with the fixed release";
+        self.ports.get(id).map_or(self.tests.contains_key(id).then_some(earlier), |port| port.doubt())
+    }
+
     /// The versions that the delta for one build brings in.
     pub fn raised_in(&self, build: &str) -> &[Component] {
         if self.raised_in.is_empty() {
@@ -120,6 +137,9 @@ impl Made {
             for (id, tests) in part.tests {
                 all.tests.entry(id).or_default().extend(tests);
             }
+            for (id, review) in part.ports {
+                review.add_to(&mut all.ports, &id);
+            }
         }
         all.deltas.sort_by(|one, other| one.facts.old_build_id.cmp(&other.facts.old_build_id));
         all.raised.sort();
@@ -129,7 +149,11 @@ impl Made {
 
     /// Whether its patch closes a vulnerability that one with these fates doesn't.
     pub fn closes_more_than(&self, earlier: &FixStatuses) -> bool {
-        self.fates.iter().any(|(id, fate)| *fate == FixStatus::Live && earlier.get(id) != Some(fate))
+        self.fates.iter().any(|(id, status)| *status == FixStatus::Live && earlier.get(id) != Some(status))
+    }
+
+    fn unconfirmed(&self) -> Vec<String> {
+        self.ports.iter().filter(|(_, port)| port.doubt().is_some()).map(|(id, _)| id.clone()).collect()
     }
 
     /// The changes of the source, each once.
@@ -146,11 +170,12 @@ impl Made {
     pub fn closed_and_open(&self) -> [Vec<String>; 2] {
         let mut fates = FixStatuses::new();
         self.deltas.iter().for_each(|delta| crate::update::merge(&mut fates, delta.fates.clone()));
-        fates.retain(|id, fate| *fate != FixStatus::NotInProgram && id.parse::<VulnerabilityId>().is_ok());
+        fates
+            .retain(|id, status| *status != FixStatus::NotInProgram && id.parse::<VulnerabilityId>().is_ok());
         [true, false].map(|is_closed| {
             fates
                 .iter()
-                .filter(|(_, fate)| matches!(fate, FixStatus::Live | FixStatus::Restart) == is_closed)
+                .filter(|(_, status)| matches!(status, FixStatus::Live | FixStatus::Restart) == is_closed)
                 .map(|(id, _)| id.clone())
                 .collect()
         })
@@ -176,9 +201,17 @@ impl Made {
             let builder = format!("urn:suture:principal:{}", plain(authorship.by));
             let (closes, leaves_open, source_revision) =
                 (closes.clone(), leaves_open.clone(), platform.clone());
+            let unconfirmed = self.unconfirmed();
             Stated {
                 platform,
-                origin: Origin { source_revision, builder, closes, leaves_open, ..origin.clone() },
+                origin: Origin {
+                    source_revision,
+                    builder,
+                    closes,
+                    leaves_open,
+                    unconfirmed,
+                    ..origin.clone()
+                },
                 ..Stated::of(facts)
             }
         };
@@ -193,6 +226,7 @@ impl Made {
             raised: self.raised.clone(),
             raised_in: if self.deltas.len() > 1 { self.raised_in.clone() } else { BTreeMap::new() },
             tests: self.tests.clone(),
+            ports: self.ports.clone(),
             unrelated_code: self.unrelated_code.clone(),
         };
         let (record, diff) = (serde_json::to_string_pretty(&record).map_err(words)?, self.diff());
@@ -247,8 +281,8 @@ impl Opened {
     pub fn difference(&self, made: &Made) -> Option<String> {
         let is_made = |facts: &&Facts| made.deltas.iter().any(|own| own.facts.id == facts.id);
         let ([closed, _], claimed) = (made.closed_and_open(), &self.dossier.answers.case.vulnerabilities);
-        let is_hidden = |(id, fate): &(&String, &FixStatus)| {
-            matches!(fate, FixStatus::Open(_))
+        let is_hidden = |(id, status): &(&String, &FixStatus)| {
+            matches!(status, FixStatus::Open(_))
                 && !matches!(self.record.fates.get(*id), Some(FixStatus::Open(_)))
         };
         let is_recorded = |raised: &Component| {
@@ -261,6 +295,8 @@ impl Opened {
             self.record.raised.contains(raised)
                 || versions.any(|to| to.trim_start_matches('v') == raised.version.trim_start_matches('v'))
         };
+        let admitted = self.dossier.answers.unconfirmed();
+        let is_overstated = |id: &String| !admitted.contains(id) || self.record.doubt(id).is_none();
         if let Some((id, FixStatus::Open(why))) = made.fates.iter().find(is_hidden) {
             Some(format!("{id} stays open here: {why}"))
         } else if let Some(facts) = self.facts.iter().find(|facts| !is_made(facts)) {
@@ -274,6 +310,8 @@ impl Opened {
         } else if !self.record.unrelated_code.is_empty() && self.record.unrelated_code != made.unrelated_code
         {
             Some("its record calls other old code unrelated to a fix than the build does".to_owned())
+        } else if let Some(id) = made.unconfirmed().into_iter().find(is_overstated) {
+            Some(format!("the port for {id} is unconfirmed here, which the bundle doesn't say"))
         } else if made.diff() != self.diff {
             Some("the source change that it shows is not the one that was built".to_owned())
         } else {

@@ -36,6 +36,8 @@ pub struct Planner<'a> {
     pub patched: BTreeSet<String>,
     /// Whether a version may be of another release line.
     pub leaves_line: bool,
+    /// For some components, the last patch release in the line of their fixes. It may repair those fixes.
+    pub newest: BTreeMap<String, String>,
 }
 
 /// A Go program that was built in a checkout.
@@ -107,8 +109,8 @@ impl<'a> Planner<'a> {
             {
                 fates
                     .values_mut()
-                    .filter(|fate| **fate == FixStatus::Restart)
-                    .for_each(|fate| *fate = FixStatus::Open(why.clone()));
+                    .filter(|status| **status == FixStatus::Restart)
+                    .for_each(|status| *status = FixStatus::Open(why.clone()));
                 fates.retain(|id, _| !self.patched.contains(id));
             } else {
                 for Change { file, from, to, fates } in
@@ -118,7 +120,7 @@ impl<'a> Planner<'a> {
                         || Target { path: file.path.clone(), build: file.build.clone(), steps: Vec::new() };
                     let holes = fates
                         .into_iter()
-                        .filter(|(_, fate)| *fate == FixStatus::Restart)
+                        .filter(|(_, status)| *status == FixStatus::Restart)
                         .map(|(id, _)| id)
                         .collect();
                     targets.entry(&file.build).or_insert_with(blank).steps.push(Step {
@@ -237,7 +239,7 @@ impl<'a> Planner<'a> {
         families.values().map(|members| self.raised(members, constraints)).collect()
     }
 
-    /// Takes components with one version to the last fixed version that they may have.
+    /// Takes components with one version to the last fixed version that they may have, or to its last patch release.
     fn raised(&self, members: &[(&'a LoadedFile, Component)], constraints: &Constraints) -> Vec<Change<'a>> {
         let order =
             |one: &String, other: &String| compare(self.registry(), one, other).unwrap_or(Ordering::Equal);
@@ -255,11 +257,21 @@ impl<'a> Planner<'a> {
             };
             to = Some(next);
         }
+        let improves = |newest: &&String, to: &String| {
+            let is_safe = |(file, from): &(&LoadedFile, Component)| {
+                let left = self.affecting(file, from, Some(to));
+                self.obstacle(file, from, newest, constraints).is_none()
+                    && self.affecting(file, from, Some(newest)).keys().all(|id| left.contains_key(id))
+            };
+            line(newest) == line(to) && order(newest, to).is_gt() && members.iter().all(is_safe)
+        };
+        let newest = members.iter().find_map(|(_, from)| self.newest.get(&from.name));
+        let to = to.map(|to| newest.filter(|newest| improves(newest, &to)).cloned().unwrap_or(to));
         let change = |(file, from): &(&'a LoadedFile, Component)| {
             let refusal = to.as_ref().and_then(|to| self.obstacle(file, from, to, constraints));
             let to = to.clone().filter(|_| refusal.is_none());
             let left = self.affecting(file, from, to.as_ref());
-            let fate = |id: &String| match left.get(id) {
+            let status = |id: &String| match left.get(id) {
                 None => FixStatus::Restart,
                 Some(fix) => {
                     let why = fix
@@ -270,7 +282,7 @@ impl<'a> Planner<'a> {
                     )
                 }
             };
-            let fates = self.affecting(file, from, None).keys().map(|id| (id.clone(), fate(id))).collect();
+            let fates = self.affecting(file, from, None).keys().map(|id| (id.clone(), status(id))).collect();
             Change { file, from: from.clone(), to, fates }
         };
         members.iter().map(change).collect()

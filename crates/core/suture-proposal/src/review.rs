@@ -21,7 +21,10 @@ pub fn page(opened: &Opened, digest: Digest, statements: &[u8], root: &TrustRoot
     let answers = &opened.dossier.answers;
     let derived = |lines: Vec<String>| lines.into_iter().map(|line| (Derived, line)).collect();
     let probed = probed(digest, statements, root);
-    let tests = sentences(&opened.record.tests);
+    let ports = opened.record.ports.iter();
+    let ports =
+        ports.flat_map(|(id, port)| port.sentences().into_iter().map(move |text| format!("{id}: {text}")));
+    let tests = ports.chain(sentences(&opened.record.tests));
     let sections: [(&str, Rows); 6] = [
         ("Vulnerabilities", derived(holes(opened, &probed).into_iter().chain(tests).collect())),
         ("Built from", builds(opened)),
@@ -67,10 +70,10 @@ fn holes(
         let builds = facts.iter().map(|facts| &facts.old_build_id);
         PatchEvidence::of_probe(probed.covers(builds, id)).words().to_owned()
     };
-    let line = |(id, fate): (&String, &FixStatus)| {
+    let line = |(id, status): (&String, &FixStatus)| {
         let hole = update.holes.get(id).cloned().unwrap_or_default();
         let severity = if hole.severity.is_empty() { String::new() } else { format!(" ({})", hole.severity) };
-        match fate {
+        match status {
             FixStatus::Live => format!("{id} goes live{severity}: {}; {}", hole.title, evidence(id)),
             FixStatus::Restart => format!("{id} is closed BY A RESTART{severity}: {}", hole.title),
             FixStatus::Open(why) => format!("{id} STAYS OPEN{severity}: {why}"),

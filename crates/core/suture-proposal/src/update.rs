@@ -80,17 +80,17 @@ pub enum FixStatus {
 /// The fates by the ids of vulnerabilities.
 pub type FixStatuses = BTreeMap<String, FixStatus>;
 
-/// Keeps the worse fate of each vulnerability.
+/// Keeps the worse status of each vulnerability.
 pub fn merge(all: &mut FixStatuses, more: FixStatuses) {
-    for (id, fate) in more {
+    for (id, status) in more {
         let known = all.entry(id).or_insert(FixStatus::NotInProgram);
-        *known = fate.max(known.clone());
+        *known = status.max(known.clone());
     }
 }
 
 /// A vulnerability that goes live in one of these files and not in another. Half of a fix may do harm.
 pub fn halved<'a>(files: &[&'a FixStatuses]) -> Option<(&'a String, &'a String)> {
-    files.iter().copied().flatten().find_map(|(id, fate)| match fate {
+    files.iter().copied().flatten().find_map(|(id, status)| match status {
         FixStatus::Open(why) if files.iter().any(|other| other.get(id) == Some(&FixStatus::Live)) => {
             Some((id, why))
         }
@@ -187,6 +187,34 @@ impl Update {
         })
     }
 
+    /// The vulnerabilities for which a patch of an `earlier` form, made on any machine, lacks a correction.
+    /// Only its own author corrects a recipe, because other machines may lack it or have another.
+    pub fn corrected_since(&self, earlier: &Self) -> BTreeSet<String> {
+        let author = |update: &Self, build: &str, id: &str| {
+            update.steps_of(build).find_map(|step| Some(step.recipe(id)?.author.clone()))
+        };
+        let builds = self.targets.iter().map(|target| &*target.build);
+        let mut all = BTreeSet::new();
+        for (build, id) in builds.flat_map(|build| self.holes.keys().map(move |id| (build, &**id))) {
+            let is_comparable =
+                author(earlier, build, id).is_none_or(|then| Some(then) == author(self, build, id));
+            all.extend(
+                (is_comparable && self.changed_input(earlier, build, id).is_some()).then(|| id.to_owned()),
+            );
+        }
+        all
+    }
+
+    /// Lets the vulnerabilities with these ids or aliases have a port that can't be confirmed.
+    pub fn take_unconfirmed(&mut self, names: &[String]) {
+        let steps = self.targets.iter_mut().flat_map(|target| &mut target.steps);
+        for (id, fix) in steps.flat_map(|step| &mut step.fixes) {
+            let mut own = self.holes.get(id).into_iter().flat_map(|hole| &hole.aliases).chain([id]);
+            fix.takes_unconfirmed |=
+                own.any(|own| names.iter().any(|name| name.trim().eq_ignore_ascii_case(own)));
+        }
+    }
+
     /// The steps of one build.
     pub fn steps_of<'a>(&'a self, build: &'a str) -> impl Iterator<Item = &'a Step> {
         self.targets.iter().filter(move |target| target.build == build).flat_map(|target| &target.steps)
@@ -275,9 +303,9 @@ impl Step {
         })
     }
 
-    /// The same fate for all of its vulnerabilities.
-    pub fn all(&self, fate: &FixStatus) -> FixStatuses {
-        self.holes.iter().map(|id| (id.clone(), fate.clone())).collect()
+    /// The same status for all of its vulnerabilities.
+    pub fn all(&self, status: &FixStatus) -> FixStatuses {
+        self.holes.iter().map(|id| (id.clone(), status.clone())).collect()
     }
 
     /// Whether its words can be arguments of a package manager. They come from nodes and advisories.

@@ -1,4 +1,4 @@
-//! The results of the tests that come with a fix, on the source before and after its port.
+//! How a port compares with upstream: with the code of its releases, and by the tests that come with the fix.
 
 use std::collections::BTreeMap;
 
@@ -22,14 +22,14 @@ pub enum TestOutcome {
 pub struct UpstreamTest {
     /// Its package or class, and its name.
     pub name: String,
-    /// Its result on the running version.
+    /// Its result without this fix.
     pub before: TestOutcome,
     /// Its result with all fixes of the patch.
     pub after: TestOutcome,
 }
 
-/// What shows that a port has the whole fix.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// What shows that a port has the whole fix, from the strongest to the weakest.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "state", content = "why")]
 pub enum Confirmation {
     /// The code that the vulnerable functions reach equals that of the fixed release.
@@ -55,15 +55,48 @@ pub struct PortReview {
 /// The tests of each ported fix, by the id of its vulnerability.
 pub type UpstreamTests = BTreeMap<String, Vec<UpstreamTest>>;
 
+/// The reviews by the ids of vulnerabilities.
+pub type PortReviews = BTreeMap<String, PortReview>;
+
+impl PortReview {
+    /// What differs from the fixed release, if nothing confirms the port.
+    pub fn doubt(&self) -> Option<&str> {
+        if let Confirmation::Unconfirmed(why) = &self.confirmation { Some(why) } else { None }
+    }
+
+    /// Adds the review of another port for the same vulnerability. The weaker confirmation counts.
+    pub fn add_to(mut self, all: &mut PortReviews, id: &str) {
+        if let Some(known) = all.remove(id) {
+            self.confirmation = self.confirmation.max(known.confirmation);
+            self.later_changes.extend(known.later_changes);
+        }
+        all.insert(id.to_owned(), self);
+    }
+
+    /// Its findings for people.
+    pub fn sentences(&self) -> Vec<String> {
+        let confirmation = match &self.confirmation {
+            Confirmation::SameCode => {
+                "confirmed: the code that the vulnerable functions reach equals the fixed release's"
+                    .to_owned()
+            }
+            Confirmation::Test(name) => format!("confirmed: upstream's {name} passes only with this fix"),
+            Confirmation::Probe => {
+                "confirmed: the probe of its shipped recipe passes only with it".to_owned()
+            }
+            Confirmation::Unconfirmed(why) => format!("UNCONFIRMED: {why}"),
+        };
+        let later = |(release, names): (&String, &Vec<String>)| {
+            format!("upstream has changed {} again by {release}", listed(names, 8))
+        };
+        [confirmation].into_iter().chain(self.later_changes.iter().map(later)).collect()
+    }
+}
+
 impl UpstreamTest {
     /// Whether it fails before the port and passes after it.
     pub fn is_evidence(&self) -> bool {
         (&self.before, &self.after) == (&TestOutcome::Failed, &TestOutcome::Passed)
-    }
-
-    /// Whether it passes before the port and fails after it.
-    pub fn is_regression(&self) -> bool {
-        (&self.before, &self.after) == (&TestOutcome::Passed, &TestOutcome::Failed)
     }
 
     fn result(&self) -> String {

@@ -22,6 +22,7 @@
 
 mod artifact;
 mod build_path;
+pub mod cache;
 mod cargo_settings;
 mod cleanup;
 mod command;
@@ -61,6 +62,7 @@ pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};
 pub use go::fixes::GoFixes;
 pub use go::identify::Identified;
+pub use go::modules::newest_go_release;
 pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
 pub use module_fix::ModuleFix;
@@ -72,7 +74,7 @@ pub use package::{
 };
 pub use package_file::PackageFile;
 pub use ports::blame::Complaint;
-pub use ports::testing::{Outcomes, Test, Tester};
+pub use ports::judge::Judge;
 pub use ports::{FixState, Ports, Trial};
 pub use provenance::{Provenance, Record, Shipped, Tool};
 pub use rewrite::{Decisions, Rewritten};

@@ -1,40 +1,43 @@
 //! Ports the fix of each vulnerability by itself, and finds the fixes that can go live together. Go and jars share this part.
 //!
 //! ```text
-//!  recipe, commits, releases ─► changes ─► search ─► merge ─► one diff ─► build and comparison ─► upstream's tests
-//!                                            ▲                                   │                       │
-//!                                            └────────────── blame ◄─────────────┴───────────────────────┘
+//!  recipe, commits, releases ─► candidates ─► search ─► merge ─► judge ─► build and comparison ─► upstream's tests
+//!                                               ▲                  │                │                    │
+//!                                               └──────────────────┴─── refusals ───┴────────────────────┘
 //! ```
 
 pub(crate) mod blame;
 pub(crate) mod changes;
 pub(crate) mod commits;
 mod git;
-pub(crate) mod search;
+pub(crate) mod judge;
 pub(crate) mod testing;
 pub(crate) mod text;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
+use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::Take;
 use suture_delta::report::Report;
+use suture_search::{Refusal, Search};
 
 use self::blame::Complaint;
-use self::testing::{Outcomes, Test};
+use self::judge::{Doubt, Source, Test};
+use self::testing::Outcomes;
 use crate::{BuildError, ModuleFix, Pair};
 
-/// The doubt about commits that leave out the changes of their release in these places, for an advisory that names no function.
-pub(crate) fn left_out(release: &str, places: Option<Vec<String>>) -> Option<String> {
-    let others = match places {
-        Some(places) if places.is_empty() => return None,
-        Some(places) => format!("{release} also changes {}", suture_text::page::listed(&places, 4)),
-        None => format!("the other changes of {release} are unknown"),
-    };
-    Some(format!(
-        "the linked commits may be only a part of the fix: {others}, the advisory names no function, \
-         and no test of the commits fails before the port and passes after it"
-    ))
+/// The refusals of a fix's candidates as one text, with the first for each obstacle.
+pub(crate) fn reason(refusals: &[&Refusal]) -> String {
+    let is_first =
+        |(at, one): &(usize, &&Refusal)| refusals[..*at].iter().all(|other| other.obstacle != one.obstacle);
+    refusals
+        .iter()
+        .enumerate()
+        .filter(is_first)
+        .map(|(_, one)| one.why.as_str())
+        .collect::<Vec<_>>()
+        .join("; and ")
 }
 
 /// What has become of one fix.
@@ -60,6 +63,10 @@ pub enum Trial<T> {
 
 /// The fixes of one file. A trial is a set of numbered changes. The caller compares its builds, and reports the result.
 pub trait Ports {
+    /// The state of the search.
+    fn search(&mut self) -> &mut Search;
+    /// What the advisories say about each fix.
+    fn locations(&self) -> &[FixLocation];
     /// The changes to build next, or `None` once each fix is decided.
     fn next_trial(&mut self) -> Option<BTreeSet<usize>>;
     /// The builds and the diff of a trial.
@@ -91,24 +98,41 @@ pub trait Ports {
         changes.clone()
     }
     /// Refuses each untried change that edits all of these functions.
-    fn rule_out(&mut self, _functions: &BTreeSet<String>, _why: &str) {}
-    /// The changes that were refused for one of these reasons and get one more trial, because the `planned` one lacks their fix.
-    fn retry(&mut self, _planned: &BTreeSet<usize>, _reasons: &BTreeSet<String>) -> BTreeSet<usize> {
-        BTreeSet::new()
+    fn rule_out(&mut self, _functions: &BTreeSet<String>, _refusal: &Refusal) {}
+    /// Whether the judge can compare a trial before its build.
+    fn is_judged_first(&self) -> bool {
+        true
     }
-    /// Why a change may lack a part of its fix. It then goes live only if one of its tests shows the fix.
-    fn doubt(&self, change: usize) -> Option<&str>;
-    /// The tests that a change adds, and then those that it alters.
-    fn tests(&self, change: usize) -> Vec<Test>;
-    /// Runs tests of one suite on the source with these changes. No test starts after the deadline.
+    /// How the code that a fix's vulnerable functions reach differs from the fixed release, with its change in a trial.
+    fn doubt(
+        &mut self,
+        fix: usize,
+        change: usize,
+        trial: &BTreeSet<usize>,
+    ) -> Result<Option<Doubt>, BuildError>;
+    /// The patched functions of a fix, and their callees, in which the newest release differs from the fixed one and the trial.
+    fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>) -> BTreeMap<String, Vec<String>>;
+    /// The tests for a fix, the most relevant first.
+    fn tests(&self, fix: usize) -> &[Test];
+    /// Whether a change may alter the result of a test.
+    fn affects(&self, _change: usize, _test: &Test) -> bool {
+        true
+    }
+    /// Builds what the tests of a trial need. Returns false if only the build of that trial can explain the failure.
+    fn prepare(
+        &mut self,
+        _trial: &BTreeSet<usize>,
+        _on_step: &mut dyn FnMut(&str),
+    ) -> Result<bool, BuildError> {
+        Ok(true)
+    }
+    /// Runs tests of one suite. No test starts after the deadline. Fails if the source itself doesn't compile.
     fn run_tests(
         &mut self,
-        tests: &[Test],
-        trial: &BTreeSet<usize>,
+        tests: &[&Test],
+        source: &Source,
         deadline: Instant,
     ) -> Result<Outcomes, BuildError>;
-    /// Refuses an accepted change after all. The other changes are then tried again.
-    fn reject(&mut self, change: usize, why: String);
     /// Whether a source of a fix was missing for a reason that may pass, such as a failed download.
     fn lacks_source(&self, fix: usize) -> bool;
     /// The state of each fix, after the last trial.

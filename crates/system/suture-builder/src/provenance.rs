@@ -164,6 +164,7 @@ impl Record {
             tools: builds.tools.into_iter().map(|tool| format!("{}: {}", tool.name, tool.version)).collect(),
             closes: Vec::new(),
             leaves_open: Vec::new(),
+            unconfirmed: Vec::new(),
             choices,
             critical_sha256,
             environment: builds.environment,

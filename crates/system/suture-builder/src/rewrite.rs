@@ -52,7 +52,7 @@ impl Builds {
     /// Rewrites the last fix, and builds the result. The record still names that fix.
     pub fn rewrite(&mut self, decisions: &Decisions) -> Result<Rewritten, BuildError> {
         self.rewrite_and_build(decisions).or_else(|error| {
-            let why = Complaint::of_error(error)?.swap_remove(0).why;
+            let why = Complaint::of_error(error)?.swap_remove(0).refusal.why;
             Ok(Rewritten { obstacles: [(String::new(), why)].into(), ..Rewritten::default() })
         })
     }

@@ -92,7 +92,7 @@ impl Builds {
         let work = if tree.join("go.work").exists() { "" } else { "GOWORK=off" };
         let download = format!("{work} {variables} go list -e -deps -test {arguments}");
         let script = format!(
-            "cd {} && {variables} go test -c -vet=off -gcflags=-e -ldflags='-s -w' {trim} -o {} {arguments}",
+            "cd {} && {variables} go test -c -vet=off -gcflags='-e -dwarf=false' -ldflags='-s -w' {trim} -o {} {arguments}",
             quoted(&scratch.build_path()),
             quoted(&scratch.temporary().join(PROGRAM))
         );
@@ -120,7 +120,7 @@ impl Builds {
                 break;
             }
         }
-        Ok(package.tests.iter().map(|name| (name.clone(), uncompiled(&last))).collect())
+        Err(failed()(io::Error::other(format!("their package doesn't compile: {last}"))))
     }
 
     /// Adds the outcomes of the tests that have none.

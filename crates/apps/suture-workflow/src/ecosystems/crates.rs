@@ -9,7 +9,7 @@ use suture_host::Failure;
 use suture_host::pipeline::{Project, Subject};
 use suture_proposal::advisories::Matches;
 
-use super::{Job, Registry, Rehearsal, Sources};
+use super::{Job, Lookup, Registry, Rehearsal};
 
 /// The first release with all fixes that the `RustSec` database lists for `std`. Its export to OSV leaves those out.
 const STANDARD_FIXED: &str = "1.58.1";
@@ -19,8 +19,8 @@ impl Registry for Crates {
         "crates.io"
     }
 
-    fn find_fixes(&self, component: &Component, file: &LoadedFile, sources: &mut Sources<'_>) -> Matches {
-        let mut matches = sources.advisories.matches(self.name(), component, file);
+    fn find_fixes(&self, component: &Component, file: &LoadedFile, lookup: &mut Lookup<'_>) -> Matches {
+        let mut matches = lookup.advisories.matches(self.name(), component, file);
         let Component { name, version, .. } = component;
         if version == Crates::UNRECORDED {
             let is_named = !matches.gaps.is_empty() || !matches.findings.is_empty();
@@ -46,7 +46,7 @@ impl Registry for Crates {
     }
 
     fn obstacle(&self, job: &Job<'_>) -> Option<String> {
-        let (name, to, place) = (&job.from.name, job.to, job.supply.place(job.target.name()));
+        let (name, to, place) = (&job.from.name, job.to, job.sources.place(job.target.name()));
         if name == Crates::STANDARD {
             return Some(format!("Rust {to} has the fix, and a patch keeps the program's toolchain"));
         }

@@ -17,8 +17,8 @@ use suture_proposal::advisories::Matches;
 use suture_proposal::update::Step;
 
 pub(crate) use self::archives::Archives;
-use super::{Job, Registry, Rehearsal, Sources};
-use crate::Voice;
+use super::{Job, Lookup, Registry, Rehearsal};
+use crate::Progress;
 
 const LOG_ITEMS_MAX: usize = 200;
 /// OSV names a release by its number.
@@ -34,9 +34,15 @@ impl Registry for Debian {
         false
     }
 
-    fn look_up(&self, packages: &[&Component], archives: &mut Archives, refreshes: bool, voice: &dyn Voice) {
+    fn look_up(
+        &self,
+        packages: &[&Component],
+        archives: &mut Archives,
+        refreshes: bool,
+        progress: &dyn Progress,
+    ) {
         if refreshes {
-            archives.refresh(voice);
+            archives.refresh(progress);
         }
         archives.look_up(packages.iter().map(|package| package.name.as_str()).collect());
     }
@@ -46,14 +52,14 @@ impl Registry for Debian {
         archives.listing(package, release).is_ok_and(|listing| listing.is_of_distribution)
     }
 
-    fn find_fixes(&self, package: &Component, file: &LoadedFile, sources: &mut Sources<'_>) -> Matches {
-        let mut matches = Matches { gaps: sources.archives.gaps(), ..Matches::default() };
+    fn find_fixes(&self, package: &Component, file: &LoadedFile, lookup: &mut Lookup<'_>) -> Matches {
+        let mut matches = Matches { gaps: lookup.archives.gaps(), ..Matches::default() };
         let listing =
-            sources.archives.listing(package, sources.release).map_err(|gap| matches.gaps.push(gap)).ok();
+            lookup.archives.listing(package, lookup.release).map_err(|gap| matches.gaps.push(gap)).ok();
         let is_of_distribution = listing.as_ref().is_none_or(|listing| listing.is_of_distribution);
         let mut impacts = BTreeMap::new();
         if is_of_distribution {
-            impacts = advised(package, file, sources, &mut matches.gaps);
+            impacts = advised(package, file, lookup, &mut matches.gaps);
         }
         let upgrade = listing.and_then(|listing| listing.upgrade);
         let newest = upgrade.as_ref().map_or(&package.version, |upgrade| &upgrade.version);
@@ -65,7 +71,7 @@ impl Registry for Debian {
         }
         if let Some(upgrade) = upgrade {
             let waiting = Waiting { package, upgrade, is_of_distribution };
-            let holes = waiting.fixes(&impacts, sources, &mut matches);
+            let holes = waiting.fixes(&impacts, lookup, &mut matches);
             let to = waiting.upgrade.version;
             impacts.extend(holes.iter().map(|id| (id.clone(), Impact::FixedIn(to.clone()))));
             if !holes.is_empty() {
@@ -81,7 +87,7 @@ impl Registry for Debian {
         matches.findings.extend(impacts.into_iter().map(finding));
         for library in file.built_using.iter().filter(|_| is_of_distribution) {
             // Only a rebuild of the package brings the fix of a library, and a waiting one is an update or a gap.
-            let ids = of_source(library, file, sources, &mut matches.gaps).into_keys();
+            let ids = of_source(library, file, lookup, &mut matches.gaps).into_keys();
             matches.findings.extend(ids.map(|id| ComponentFinding {
                 id,
                 component: library.clone(),
@@ -102,7 +108,7 @@ impl Registry for Debian {
     fn obstacle(&self, job: &Job<'_>) -> Option<String> {
         let [from, to] = [&job.from.version, job.to]
             .map(|version| version.rsplit_once('-').map_or(version, |(upstream, _)| upstream));
-        (from != to && !job.supply.new_releases && !job.target.is_jar()).then(|| {
+        (from != to && !job.sources.new_releases && !job.target.is_jar()).then(|| {
             "the update is another upstream release, which can rarely be patched live; --new-releases tries it"
                 .to_owned()
         })
@@ -111,7 +117,7 @@ impl Registry for Debian {
     fn request(&self, job: &Job<'_>) -> Result<Subject, Failure> {
         let pid = job.pid(false);
         let name = pid.is_none().then(|| format!("{}={}", job.from.name, job.from.version));
-        Ok(super::package(name, &job.target.path, pid, PackageFix::Version(job.to.to_owned()), job.supply))
+        Ok(super::package(name, &job.target.path, pid, PackageFix::Version(job.to.to_owned()), job.sources))
     }
 
     fn rehearsal(&self, _: &Job<'_>, _: &Path) -> Result<Option<Rehearsal>, Failure> {
@@ -123,23 +129,23 @@ impl Registry for Debian {
 fn advised(
     package: &Component,
     file: &LoadedFile,
-    sources: &Sources<'_>,
+    lookup: &Lookup<'_>,
     gaps: &mut Vec<Gap>,
 ) -> BTreeMap<String, Impact> {
     let version = file.source_version.clone().unwrap_or_else(|| package.version.clone());
-    of_source(&Component { name: package.source.clone(), version, ..package.clone() }, file, sources, gaps)
+    of_source(&Component { name: package.source.clone(), version, ..package.clone() }, file, lookup, gaps)
 }
 
 fn of_source(
     source: &Component,
     file: &LoadedFile,
-    sources: &Sources<'_>,
+    lookup: &Lookup<'_>,
     gaps: &mut Vec<Gap>,
 ) -> BTreeMap<String, Impact> {
-    let Some((_, number)) = RELEASES.iter().find(|(codename, _)| *codename == sources.release) else {
+    let Some((_, number)) = RELEASES.iter().find(|(codename, _)| *codename == lookup.release) else {
         return BTreeMap::new();
     };
-    let mut matches = sources.advisories.matches(&format!("Debian:{number}"), source, file);
+    let mut matches = lookup.advisories.matches(&format!("Debian:{number}"), source, file);
     gaps.append(&mut matches.gaps);
     let of_release = |impact| if impact == Impact::Unfixed { Impact::Deferred } else { impact };
     matches.findings.into_iter().map(|finding| (finding.id, of_release(finding.impact))).collect()
@@ -149,7 +155,7 @@ fn of_source(
 pub(crate) fn credit_backports(
     component: &Component,
     file: &LoadedFile,
-    sources: &Sources<'_>,
+    lookup: &Lookup<'_>,
     matches: &mut Matches,
 ) {
     for library in file.built_using.iter().filter(|_| component.ecosystem != Ecosystem::Debian) {
@@ -157,7 +163,7 @@ pub(crate) fn credit_backports(
             of_source(
                 &Component { version: version.to_owned(), ..library.clone() },
                 file,
-                sources,
+                lookup,
                 &mut Vec::new(),
             )
         });
@@ -191,7 +197,7 @@ impl Waiting<'_> {
     fn fixes(
         &self,
         advised: &BTreeMap<String, Impact>,
-        sources: &mut Sources<'_>,
+        lookup: &mut Lookup<'_>,
         matches: &mut Matches,
     ) -> Vec<String> {
         let (package, to) = (self.package, &self.upgrade.version);
@@ -207,7 +213,7 @@ impl Waiting<'_> {
             if !is_security && Offers::embeds_others(&package.name, to) {
                 gap("it was rebuilt with newer static libraries, which may have security fixes");
             }
-        } else if let Some(news) = sources.archives.news(package, to, sources.voice) {
+        } else if let Some(news) = lookup.archives.news(package, to, lookup.progress) {
             fixed = changes::vulnerabilities(&news);
             is_security |= changes::mention_security(&news);
             for (id, impact) in advised {
@@ -231,7 +237,7 @@ impl Waiting<'_> {
             );
         }
         for (id, described) in &fixed {
-            sources.advisories.describe(id, described.clone());
+            lookup.advisories.describe(id, described.clone());
         }
         fixed.into_keys().collect()
     }

@@ -23,6 +23,10 @@ impl Registry for Go {
         }
     }
 
+    fn newest_release(&self, name: &str, version: &str) -> Option<String> {
+        suture_builder::newest_go_release(name, version)
+    }
+
     /// Only the proposal of an earlier release takes whole modules.
     fn obstacle(&self, job: &Job<'_>) -> Option<String> {
         (job.from.name == "stdlib").then(|| {

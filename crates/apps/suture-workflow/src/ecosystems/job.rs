@@ -14,7 +14,7 @@ use suture_proposal::update::{Step, Target};
 
 use super::{Registry, registry};
 use crate::machine::write;
-use crate::supply::Supply;
+use crate::sources::Sources;
 
 const PACKAGE_TIMEOUT: Duration = Duration::from_hours(6);
 
@@ -29,7 +29,7 @@ pub(crate) struct Job<'a> {
     pub(crate) taken: &'a [Step],
     /// The services of this machine.
     pub(crate) local: &'a [Running],
-    pub(crate) supply: &'a Supply,
+    pub(crate) sources: &'a Sources,
 }
 
 /// A derived rehearsal file.
@@ -41,7 +41,7 @@ pub(crate) struct Rehearsal {
 
 impl<'a> Job<'a> {
     /// The error says why no ecosystem can build the step.
-    pub(crate) fn of(target: &'a Target, step: &'a Step, supply: &'a Supply) -> Result<Self, String> {
+    pub(crate) fn of(target: &'a Target, step: &'a Step, sources: &'a Sources) -> Result<Self, String> {
         let (from, name) = (&step.from, &step.from.name);
         let to = step.to.as_deref().ok_or_else(|| format!("no version of {name} has a fix yet"))?;
         if !step.is_plain() {
@@ -49,7 +49,7 @@ impl<'a> Job<'a> {
         }
         let ecosystem = registry(from.ecosystem)
             .ok_or_else(|| format!("{name} is of a kind that only a later `suture` knows"))?;
-        Ok(Self { ecosystem, target, from, to, taken: &[], local: &[], supply })
+        Ok(Self { ecosystem, target, from, to, taken: &[], local: &[], sources })
     }
 
     /// A local process that runs the file.
@@ -63,12 +63,12 @@ impl<'a> Job<'a> {
 
     /// The tree in which a program was built, if the user offers one.
     pub(super) fn source_tree(&self) -> Option<PathBuf> {
-        self.supply.place(&format!("{}.source", self.target.name())).canonicalize().ok()
+        self.sources.place(&format!("{}.source", self.target.name())).canonicalize().ok()
     }
 
     /// A file with its build, or else the program of a local process.
     pub(crate) fn program(&self) -> Option<PathBuf> {
-        self.supply.program(self.target).or_else(|| Some(format!("/proc/{}/exe", self.pid(false)?).into()))
+        self.sources.program(self.target).or_else(|| Some(format!("/proc/{}/exe", self.pid(false)?).into()))
     }
 
     /// The build of a program with new versions of the components that it links.
@@ -88,10 +88,10 @@ impl<'a> Job<'a> {
         let running = self
             .pid(true)
             .map(|pid| pid.to_string().into())
-            .or_else(|| self.supply.program(self.target))
+            .or_else(|| self.sources.program(self.target))
             .ok_or_else(|| {
                 Failure::usage(format!("this machine doesn't have that build of {}", self.target.path))
-                    .help(format!("copy it to {}", self.supply.place(self.target.name()).display()))
+                    .help(format!("copy it to {}", self.sources.place(self.target.name()).display()))
             })?;
         let versions = self
             .target
@@ -111,7 +111,7 @@ impl<'a> Job<'a> {
 
     /// The rehearsal that starts a copy of the program without arguments.
     pub(super) fn program_rehearsal(&self, work: &Path) -> Result<Option<Rehearsal>, Failure> {
-        let Some(program) = self.supply.program(self.target) else { return Ok(None) };
+        let Some(program) = self.sources.program(self.target) else { return Ok(None) };
         write(&work.join("program"), 0o755, files::read(&program, "the program")?)?;
         Ok(Some(Rehearsal { settings: rehearsal::of_program(), warning: None }))
     }
@@ -123,19 +123,19 @@ pub(crate) fn package(
     path: &str,
     pid: Option<i32>,
     fix: PackageFix,
-    supply: &Supply,
+    sources: &Sources,
 ) -> Subject {
     Subject::Package(Package {
         name,
         installed: Some(path.into()),
         processes: Selection { pids: Vec::from_iter(pid), ..Selection::default() },
         fix,
-        accepted: supply.accepted.clone(),
-        sources: supply.sources.clone(),
-        archives: supply.archives.clone(),
+        accepted: sources.accepted.clone(),
+        sources: sources.directory.clone(),
+        archives: sources.archives.clone(),
         buildinfo: None,
         timeout: PACKAGE_TIMEOUT,
-        cache: Some(supply.cache.clone()),
+        cache: Some(sources.cache.clone()),
         checks_release: true,
     })
 }

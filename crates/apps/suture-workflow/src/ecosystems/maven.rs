@@ -13,7 +13,7 @@ use suture_proposal::rehearsal;
 
 use super::{Job, Registry, Rehearsal, package};
 use crate::machine::{scratch, write};
-use crate::supply::failure;
+use crate::sources::failure;
 
 impl Registry for Maven {
     fn name(&self) -> &'static str {
@@ -28,6 +28,13 @@ impl Registry for Maven {
 
     fn upgrade(&self, component: &Component, to: &str) -> String {
         format!("deploy {}:{to}, and restart the JVM", component.name)
+    }
+
+    fn newest_release(&self, name: &str, version: &str) -> Option<String> {
+        match Release::of_maven(&format!("{name}:{version}"))? {
+            Release::Maven(coordinates, _) => coordinates.newest_release(),
+            Release::Debian(_) => None,
+        }
     }
 
     fn obstacle(&self, job: &Job<'_>) -> Option<String> {
@@ -77,5 +84,5 @@ impl Registry for Maven {
 
 fn request(job: &Job<'_>, fix: PackageFix) -> Subject {
     let name = Release::coordinates(job.from, &job.target.path);
-    package(Some(name), &job.target.path, job.pid(false), fix, job.supply)
+    package(Some(name), &job.target.path, job.pid(false), fix, job.sources)
 }

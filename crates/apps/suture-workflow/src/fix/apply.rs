@@ -9,7 +9,7 @@ use suture_trust::Probed;
 use super::keeper::{self, Keeper};
 use super::selection::Scope;
 use super::{Finding, Request, Survey};
-use crate::Voice;
+use crate::Progress;
 use crate::machine::{daemons, footprint};
 use crate::patches::make::Maker;
 use crate::patches::rehearse;
@@ -18,8 +18,8 @@ use crate::scan::{Data, introduced};
 
 impl Request<'_> {
     /// Builds and applies each update that is due, and waits for the end of its probation.
-    pub fn carry_out(&self, survey: &mut Survey, voice: &dyn Voice) -> Result<(), Failure> {
-        let _lock = footprint::lock_to_install(voice)?;
+    pub fn carry_out(&self, survey: &mut Survey, progress: &dyn Progress) -> Result<(), Failure> {
+        let _lock = footprint::lock_to_install(progress)?;
         'updates: for finding in survey.updates.iter_mut().filter(|own| own.is_due()) {
             finding.refused_before.clear();
             let update = &finding.update;
@@ -30,21 +30,21 @@ impl Request<'_> {
                     kept => kept,
                 };
                 let maker = Maker {
-                    supply: self.supply,
+                    sources: self.sources,
                     marks: marks::of(update, self.members),
                     local: &survey.running,
                     is_reviewed: false,
-                    voice,
+                    progress,
                 };
                 let made = maker.make(update)?;
-                finding.records.remember(update, &made);
-                finding.tests.clone_from(&made.tests);
+                finding.records.remember(update, &made, None);
+                (finding.tests, finding.ports) = (made.tests.clone(), made.ports.clone());
                 if let Some((bundle, fates)) = kept.filter(|(_, fates)| !made.closes_more_than(fates)) {
-                    let newer = |(id, fate): (String, FixStatus)| match (made.fates.get(&id), fate) {
+                    let newer = |(id, status): (String, FixStatus)| match (made.fates.get(&id), status) {
                         (Some(FixStatus::Open(why)), FixStatus::Open(_)) => {
                             (id, FixStatus::Open(why.clone()))
                         }
-                        (_, fate) => (id, fate),
+                        (_, status) => (id, status),
                     };
                     break 'made (bundle, fates.into_iter().map(newer).collect());
                 }
@@ -62,16 +62,17 @@ impl Request<'_> {
                     finding.fates = keeper::settled(made.fates, Some(&why));
                     continue 'updates;
                 }
-                for (id, known) in introduced(update, &made.raised, self.supply, voice) {
-                    voice.note(&format!("the patch introduces {id}: {}", known.title));
+                for (id, known) in introduced(update, &made.raised, self.sources, progress) {
+                    progress.note(&format!("the patch introduces {id}: {}", known.title));
                 }
                 let bundle = made.bundle(
                     update,
-                    &self.supply.accepted,
+                    &self.sources.accepted,
                     Authorship { by: "root", in_group: self.members, ..Authorship::default() },
                 );
                 let bundle = bundle.map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?;
-                if let Some(summary) = rehearse::as_offered(&bundle, (update, &made), self.supply, voice)? {
+                if let Some(summary) = rehearse::as_offered(&bundle, (update, &made), self.sources, progress)?
+                {
                     if let Some(why) = summary.failure() {
                         finding.fates = keeper::settled(made.fates, Some(&why));
                         continue 'updates;
@@ -80,11 +81,11 @@ impl Request<'_> {
                 }
                 (bundle, made.fates)
             };
-            let refusal = self.apply(finding, &survey.scope, (&bundle, &probed), voice)?;
+            let refusal = self.apply(finding, &survey.scope, (&bundle, &probed), progress)?;
             finding.fates = keeper::settled(fates, refusal.as_deref());
         }
         survey.running = survey.scope.running()?;
-        survey.look(self.supply, Data::Cached, voice)?;
+        survey.look(self.sources, Data::Cached, progress)?;
         let unprotected = FixStatus::Open(
             "a process still runs the vulnerable code; `suture ps` shows its patches".to_owned(),
         );
@@ -101,27 +102,27 @@ impl Request<'_> {
         finding: &mut Finding,
         scope: &Scope,
         (bundle, probed): (&[u8], &Probed),
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Result<Option<String>, Failure> {
         // They may have been restarted during the builds.
         let (mut now, Finding { update, processes, .. }) = (scope.processes()?, finding);
         for (name, pids) in &mut *processes {
             *pids = now.remove(name).unwrap_or_default();
         }
-        voice.step(&format!("applying {}, and watching it for {:?}", update.name(), self.probation));
+        progress.step(&format!("applying {}, and watching it for {:?}", update.name(), self.probation));
         let checked: Vec<_> =
             processes.iter().map(|(name, pids)| daemons::describe(name, &daemons::to_check(pids))).collect();
         let pids: Vec<_> = processes.values().flatten().copied().collect();
         let keep = |patch| {
-            Keeper::locked(voice)?.keep(
+            Keeper::locked(progress)?.keep(
                 &update.name(),
                 patch,
                 (&checked, scope.only()),
                 self.probation,
-                voice,
+                progress,
             )
         };
-        let stale = Keeper::locked(voice)?.retire((update, bundle), (scope, &pids), voice)?;
+        let stale = Keeper::locked(progress)?.retire((update, bundle), (scope, &pids), progress)?;
         let (refusal, unprobed) = (keep((bundle, probed))?, Probed::default());
         // Their other fixes are better than none.
         for earlier in stale.iter().filter(|_| refusal.is_some()) {

@@ -10,7 +10,7 @@ use suture_proposal::bundle::Opened;
 use suture_proposal::daemons::written;
 use toml::Table;
 
-use crate::Voice;
+use crate::Progress;
 use crate::machine::{close, daemons, footprint, require_root, write};
 
 pub(crate) const DIRECTORY: &str = "/var/lib/suture/fix/updates";
@@ -51,9 +51,9 @@ pub(super) fn install(name: &str, rule: Table, bundle: &[u8]) -> Result<(), Stri
 
 /// Restarts the daemon that a word names, or the one updated last, with the files from before its last update.
 /// Returns what was done.
-pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec<String>, Failure> {
+pub fn undo(target: Option<&str>, is_dry: bool, progress: &dyn Progress) -> Result<Vec<String>, Failure> {
     require_root("fix")?;
-    let _lock = footprint::lock_to_install(voice)?;
+    let _lock = footprint::lock_to_install(progress)?;
     let mut all: Vec<_> = fs::read_dir(DIRECTORY)
         .into_iter()
         .flatten()
@@ -88,10 +88,10 @@ pub fn undo(target: Option<&str>, is_dry: bool, voice: &dyn Voice) -> Result<Vec
             })
         {
             if !is_dry {
-                kept.go_to(Side::Old).map_err(failed)?.iter().for_each(|note| voice.note(note));
+                kept.go_to(Side::Old).map_err(failed)?.iter().for_each(|note| progress.note(note));
             }
             if target.is_none() && count > 1 {
-                voice.note(&format!(
+                progress.note(&format!(
                     "this rolls back only the latest of {count} updates; run it again for the one before, or name a daemon"
                 ));
             }

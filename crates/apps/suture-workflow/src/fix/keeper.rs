@@ -13,13 +13,12 @@ use suture_patch::PatchState;
 use suture_proposal::bundle::{Opened, Record};
 use suture_proposal::daemons::{Daemon, rule, written};
 use suture_proposal::update::{FixStatus, FixStatuses, Update};
-use suture_proposal::upstream::UpstreamTests;
 use suture_trust::Probed;
 use toml::{Table, Value};
 
 use super::audience::Audience;
 use super::selection::Scope;
-use crate::Voice;
+use crate::Progress;
 use crate::machine::footprint::FIX_STATE;
 use crate::machine::units::FIX;
 use crate::machine::{close, daemons, locks, wait, write};
@@ -85,7 +84,7 @@ impl Kept {
         Ok(Self { file, deltas, replaced, record: opened.record, bundle, rule })
     }
 
-    /// Whether an advisory or a recipe has changed since it was made.
+    /// Whether an advisory, a recipe or the way of porting has changed since it was made.
     fn is_stale(&self, update: &Update) -> bool {
         let has_changed = |id| {
             update
@@ -93,7 +92,8 @@ impl Kept {
                 .iter()
                 .any(|target| update.changed_input(&self.record.update, &target.build, id).is_some())
         };
-        update.holes.keys().map(String::as_str).any(has_changed)
+        self.record.is_unjudged() && !self.record.update.builds().is_disjoint(&update.builds())
+            || update.holes.keys().map(String::as_str).any(has_changed)
     }
 
     /// Whether the agent switches from it to a newer patch in one step. It does so only if no fix seems to get lost.
@@ -205,8 +205,8 @@ impl Keeper {
     }
 
     /// The same, for a change. A second `suture fix` waits.
-    pub(super) fn locked(voice: &dyn Voice) -> Result<Self, Failure> {
-        let lock = locks::exclusive(Path::new("/run/suture-fix.lock"), voice)?;
+    pub(super) fn locked(progress: &dyn Progress) -> Result<Self, Failure> {
+        let lock = locks::exclusive(Path::new("/run/suture-fix.lock"), progress)?;
         Ok(Self { lock: Some(lock), ..Self::read()? })
     }
 
@@ -226,14 +226,15 @@ impl Keeper {
         self.patches.iter().rfind(|kept| covers(&kept.record.update) && !kept.is_stale(update))
     }
 
-    /// What the build of the kept patch has done about the vulnerabilities of an update.
-    pub(super) fn fates_of(&self, update: &Update) -> Option<&FixStatuses> {
-        self.covering(update).map(|kept| &kept.record.fates)
+    /// What the build of the kept patch has done about an update.
+    pub(super) fn record_of(&self, update: &Update) -> Option<&Record> {
+        self.covering(update).map(|kept| &kept.record)
     }
 
-    /// Upstream's tests of the fixes in the kept patch.
-    pub(super) fn tests_of(&self, update: &Update) -> UpstreamTests {
-        self.covering(update).map(|kept| kept.record.tests.clone()).unwrap_or_default()
+    /// Whether an earlier release has made the only patch for an update, and another build may correct it.
+    pub(super) fn is_unjudged(&self, update: &Update) -> bool {
+        self.covering(update).is_none()
+            && self.patches.iter().any(|kept| kept.record.is_unjudged() && kept.is_stale(update))
     }
 
     /// The bundle of an update that has been built before.
@@ -268,7 +269,7 @@ impl Keeper {
         (bundle, probed): (&[u8], &Probed),
         (daemons, only): (&[Daemon], &[Identity]),
         probation: Duration,
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Result<Option<String>, Failure> {
         // An unfinished revert for one daemon leaves a rule before that of the others.
         let earlier = self.patches.extract_if(.., |kept| kept.bundle == bundle).last();
@@ -287,7 +288,7 @@ impl Keeper {
         // A bundle has the source change, which may be private.
         write(&bundles().join(file), 0o600, bundle)?;
         self.patches.push(Kept::read(rule)?);
-        self.store(voice)?;
+        self.store(progress)?;
         // The agent doesn't notice a manual revert unless it looks again.
         if let Some(kept) =
             earlier.filter(|kept| kept.status().is_ok_and(|status| status.probation != Probation::Failed))
@@ -305,7 +306,7 @@ impl Keeper {
         mut self,
         word: Option<&str>,
         is_dry: bool,
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Result<Vec<String>, Failure> {
         let scope = word.and_then(Scope::of_processes);
         let named = scope.as_ref().map(Scope::processes).transpose()?.unwrap_or_default();
@@ -316,7 +317,7 @@ impl Keeper {
         });
         let titles = gone.iter().map(Kept::title).collect();
         if !is_dry {
-            self.revert(gone, voice)?;
+            self.revert(gone, progress)?;
         }
         Ok(titles)
     }
@@ -326,7 +327,7 @@ impl Keeper {
         mut self,
         (update, newer): (&Update, &[u8]),
         (scope, pids): (&Scope, &[i32]),
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Result<Vec<Vec<u8>>, Failure> {
         let newer = Opened::read(newer).map_err(Failure::unexpected)?;
         let gone = self.select(|kept| {
@@ -337,7 +338,7 @@ impl Keeper {
             }
         });
         let bundles = gone.iter().map(|kept| kept.bundle.clone()).collect();
-        self.revert(gone, voice).map(|()| bundles)
+        self.revert(gone, progress).map(|()| bundles)
     }
 
     /// Takes out the first part of each patch, and keeps the second.
@@ -348,7 +349,7 @@ impl Keeper {
         gone.into_iter().flatten().collect()
     }
 
-    fn revert(mut self, mut gone: Vec<Kept>, voice: &dyn Voice) -> Result<(), Failure> {
+    fn revert(mut self, mut gone: Vec<Kept>, progress: &dyn Progress) -> Result<(), Failure> {
         if gone.is_empty() {
             return Ok(());
         }
@@ -361,7 +362,7 @@ impl Keeper {
         }
         // The agent follows the first rule that matches.
         self.patches.splice(..0, gone.iter().cloned());
-        self.store(voice)?;
+        self.store(progress)?;
         self.patches.drain(..gone.len());
         for kept in &gone {
             let (audience, is_shared) = (kept.audience(), staying.contains(&kept.file));
@@ -394,7 +395,7 @@ impl Keeper {
                 suture_node::retry(&state(), &kept.file)?;
             }
         }
-        self.store(voice)?;
+        self.store(progress)?;
         let files: BTreeSet<_> = gone.into_iter().map(|kept| kept.file).collect();
         for file in files.difference(&staying).map(|file| bundles().join(file)) {
             // Only a bundle that was rehearsed has one.
@@ -408,7 +409,7 @@ impl Keeper {
         Ok(())
     }
 
-    fn store(&self, voice: &dyn Voice) -> Result<(), Failure> {
+    fn store(&self, progress: &dyn Progress) -> Result<(), Failure> {
         let rules = written("patch", &self.patches.iter().map(|kept| kept.rule.clone()).collect::<Vec<_>>());
         let head = format!(
             "# Written by `suture fix`.\nversion = 1\nfolder = \"{FIX_STATE}/bundles\"\nunverified = true\n"
@@ -418,7 +419,7 @@ impl Keeper {
         // The agent of an earlier release may not know all keys.
         if suture_node::status(&state()).is_err() || state().has_other_program() {
             FIX.start()?;
-            FIX.caveat().inspect(|caveat| voice.note(caveat));
+            FIX.caveat().inspect(|caveat| progress.note(caveat));
         }
         Ok(())
     }

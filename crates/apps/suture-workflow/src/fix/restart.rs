@@ -16,7 +16,7 @@ use toml::Table;
 
 use super::selection::chosen;
 use super::{Request, Survey, installed};
-use crate::Voice;
+use crate::Progress;
 use crate::machine::{daemons, footprint};
 use crate::patches::make::Maker;
 use crate::patches::{reason, rehearse};
@@ -97,7 +97,7 @@ impl Request<'_> {
                         &survey.offered,
                         patched.clone().map(|(_, id)| id.clone()).collect(),
                     );
-                    let planner = Planner {
+                    let mut planner = Planner {
                         service,
                         ecosystem,
                         advisories,
@@ -105,8 +105,12 @@ impl Request<'_> {
                         rebuilds: &survey.rebuilds,
                         open,
                         patched,
-                        leaves_line: self.supply.new_releases,
+                        leaves_line: self.sources.new_releases,
+                        newest: [].into(),
                     };
+                    if self.restarts {
+                        crate::updates::look_ahead(&mut planner);
+                    }
                     let restart = Restart::new(running, &planner, planner.plan(&Constraints::default()));
                     all.extend((!restart.fates.is_empty()).then_some((running, planner, restart)));
                 }
@@ -124,9 +128,9 @@ impl Request<'_> {
         &self,
         survey: &mut Survey,
         command: Option<&str>,
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Result<(), Failure> {
-        let _lock = footprint::lock_to_install(voice)?;
+        let _lock = footprint::lock_to_install(progress)?;
         let (mut planned, mut ready) = (self.planned(survey), Vec::new());
         let offered = planned
             .iter_mut()
@@ -139,7 +143,7 @@ impl Request<'_> {
         // All are made first: the way back of a shared library may be the installed package.
         for (running, planner, restart) in offered {
             let rule = self.rule(running, &restart.update, &survey.running, command).map_err(Failure::usage);
-            match rule.and_then(|rule| Ok((rule, self.bundle(running, planner, restart, voice)?))) {
+            match rule.and_then(|rule| Ok((rule, self.bundle(running, planner, restart, progress)?))) {
                 Ok((rule, bundle)) => ready.extend(bundle.map(|bundle| (restart, rule, bundle))),
                 Err(failure) if failure.code == INTERRUPTED => return Err(failure),
                 Err(failure) => restart.state = RestartState::Failed(reason(&failure)),
@@ -150,7 +154,7 @@ impl Request<'_> {
             let result = if has_failed {
                 Err("it was not tried, because an earlier restart has failed".to_owned())
             } else {
-                voice.step(&format!(
+                progress.step(&format!(
                     "restarting {}, and watching it for {:?}",
                     restart.daemon, self.probation
                 ));
@@ -161,7 +165,7 @@ impl Request<'_> {
         }
         survey.restarts = planned.into_iter().map(|(.., restart)| restart).collect();
         survey.running = survey.scope.running()?;
-        survey.look(self.supply, Data::Cached, voice)?;
+        survey.look(self.sources, Data::Cached, progress)?;
         survey.settle_restarts();
         Ok(())
     }
@@ -211,19 +215,19 @@ impl Request<'_> {
         running: &Running,
         planner: &Planner<'_>,
         restart: &mut Restart,
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Result<Option<Vec<u8>>, Failure> {
-        let (supply, local) = (self.supply, std::slice::from_ref(running));
+        let (sources, local) = (self.sources, std::slice::from_ref(running));
         let maker = Maker {
-            supply,
+            sources,
             marks: marks::of(&restart.update, self.members),
             local,
             is_reviewed: false,
-            voice,
+            progress,
         };
         let Remade { update, made, .. } = maker.restart(planner)?;
         for (id, known) in &update.introduces {
-            voice.note(&format!("the update introduces {id}: {}", known.title));
+            progress.note(&format!("the update introduces {id}: {}", known.title));
         }
         *restart = Restart::new(running, planner, (update, made.fates.clone()));
         if made.deltas.is_empty() {
@@ -231,10 +235,10 @@ impl Request<'_> {
         }
         let authorship = Authorship { by: "root", in_group: self.members, ..Authorship::default() };
         let bundle = made.bundle(&restart.update, &[], authorship).map_err(Failure::unexpected)?;
-        match rehearse::restart(&bundle, &restart.update, &running.service, supply, voice) {
+        match rehearse::restart(&bundle, &restart.update, &running.service, sources, progress) {
             // The old version fails there too, so only the probation can judge the new one.
             Err(failure) if failure.code == rehearse::NOT_DERIVABLE => {
-                voice.note(&reason(&failure));
+                progress.note(&reason(&failure));
                 restart.not_rehearsed = Some(reason(&failure));
             }
             result => result?.0.failure().map_or(Ok(()), |why| Err(Failure::refused(why)))?,
@@ -252,11 +256,13 @@ impl Survey {
             if done.iter().all(|restart| restart.update.builds().is_disjoint(&finding.update.builds())) {
                 continue;
             }
-            for (id, fate) in finding.fates.iter_mut().filter(|(_, fate)| **fate != FixStatus::NotInProgram) {
+            for (id, status) in
+                finding.fates.iter_mut().filter(|(_, status)| **status != FixStatus::NotInProgram)
+            {
                 match self.report.verdicts.iter().find(|row| row.id == *id).map(|row| &row.verdict) {
-                    None | Some(ScanVerdict::NotAffected(_)) => *fate = FixStatus::Restart,
-                    Some(ScanVerdict::Open) if *fate == FixStatus::Live => {
-                        *fate = FixStatus::Open("the restarted process has no patch for it".to_owned());
+                    None | Some(ScanVerdict::NotAffected(_)) => *status = FixStatus::Restart,
+                    Some(ScanVerdict::Open) if *status == FixStatus::Live => {
+                        *status = FixStatus::Open("the restarted process has no patch for it".to_owned());
                     }
                     Some(_) => {}
                 }

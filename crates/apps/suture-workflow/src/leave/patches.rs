@@ -17,7 +17,7 @@ use suture_proposal::update::FixStatus;
 use suture_text::page::listed;
 
 use super::{Obstacle, node_state};
-use crate::Voice;
+use crate::Progress;
 use crate::fix::{installed, keeper};
 use crate::machine::daemons;
 use crate::machine::long_way::Suture;
@@ -238,16 +238,16 @@ fn has_member(pids: &[i32], settings: Option<&Settings>) -> bool {
 }
 
 /// Runs `suture revert` for one process at a time. A patch can go only after those that build on it.
-pub(super) fn revert(patches: &[Protection], voice: &dyn Voice) -> Result<(), Failure> {
+pub(super) fn revert(patches: &[Protection], progress: &dyn Progress) -> Result<(), Failure> {
     let reverted = patches.iter().rev().filter(|patch| patch.outcome == Outcome::Reverted);
     let mut left: Vec<_> = reverted.flat_map(|patch| patch.applied.iter().rev()).collect();
     while !left.is_empty() {
         let (count, mut reason) = (left.len(), String::new());
         left.retain(|(pid, id)| {
-            voice.step(&format!("reverting patch {id:.12} in {}", named(&[*pid])));
+            progress.step(&format!("reverting patch {id:.12} in {}", named(&[*pid])));
             let answer = Suture::new(&["revert", id])
                 .with("pid", [pid.to_string()])
-                .run::<serde_json::Value>(Path::new("/"), voice);
+                .run::<serde_json::Value>(Path::new("/"), progress);
             let remains = engine().examine(*pid).map_or_else(
                 |_| suture_os::process::runs_a_program(*pid),
                 |process| {

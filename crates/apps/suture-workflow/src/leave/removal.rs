@@ -17,7 +17,7 @@ use walkdir::WalkDir;
 use crate::machine::footprint::{self, FIX_STATE, Part, SHARED, TRUST};
 use crate::machine::units::{self, AGENT, COPY_RECORD, FIX, INSTALLED, UNIT_DIRECTORY};
 use crate::machine::write;
-use crate::patches::Supply;
+use crate::patches::Sources;
 use crate::team::join::{Author, PACKAGED_SETTINGS};
 
 const SERVER_DATA: &str = "/var/lib/suture-server";
@@ -323,14 +323,14 @@ fn audit_logs() -> BTreeSet<PathBuf> {
     let named = values.filter_map(|value| value.split(['"', '\'', ' ', '\n']).next()).map(PathBuf::from);
     // Checkpoints and build roots lie deeper, and are copies.
     let near =
-        [SHARED[1], Supply::CACHE].into_iter().flat_map(|top| WalkDir::new(top).max_depth(4)).flatten();
+        [SHARED[1], Sources::CACHE].into_iter().flat_map(|top| WalkDir::new(top).max_depth(4)).flatten();
     let all =
         directory_of_environment().into_iter().chain(named).chain(near.map(walkdir::DirEntry::into_path));
     all.filter(|directory| directory.join("log.toml").is_file()).flat_map(fs::canonicalize).collect()
 }
 
 pub(super) fn remove_empty_directories() {
-    for directory in [DEFAULT_STATE, FIX_STATE, Supply::CACHE].into_iter().chain(SHARED).map(Path::new) {
+    for directory in [DEFAULT_STATE, FIX_STATE, Sources::CACHE].into_iter().chain(SHARED).map(Path::new) {
         if link_on_the_way(directory).is_none() {
             // It fails for one that has entries, or is a mount point.
             let _ = fs::remove_dir(directory);

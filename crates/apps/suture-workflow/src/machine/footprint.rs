@@ -9,8 +9,8 @@ use suture_node::{DEFAULT_SETTINGS, DEFAULT_STATE, STATE_ENTRIES};
 
 use super::locks;
 use super::units::{self, Unit};
-use crate::Voice;
-use crate::supply::Supply;
+use crate::Progress;
+use crate::sources::Sources;
 
 /// The agent's unit can't write to `/etc`, so the trust directory lies with its state.
 pub(crate) const TRUST: &str = "/var/lib/suture/trust";
@@ -58,7 +58,7 @@ pub(crate) const FIX: Parts = &[
     ),
 ];
 pub(crate) const CACHE: Parts = &[(
-    Part::Directory(Supply::CACHE, &["advisories", "packages", "records", "refusals", "review", "roots"]),
+    Part::Directory(Sources::CACHE, &["advisories", "packages", "records", "refusals", "review", "roots"]),
     "builds and downloads, about 1 GB for each package",
 )];
 pub(crate) const PROGRAM: Parts = &[(Part::Program, "the copy of this program that the services run")];
@@ -87,7 +87,7 @@ pub struct Installed {
 
 /// What `suture join` installs on a node.
 pub fn of_join() -> Vec<Installed> {
-    list(&[JOIN, PROGRAM], Path::new(Supply::CACHE))
+    list(&[JOIN, PROGRAM], Path::new(Sources::CACHE))
 }
 
 /// What `suture fix` installs, with this directory for its builds.
@@ -108,7 +108,7 @@ fn list(parts: &[Parts], cache: &Path) -> Vec<Installed> {
                 (unit.file_for(program), format!("the enabled unit of {purpose}"))
             }
             Part::Unit(unit) => (unit.log().into(), format!("the log of {purpose}")),
-            Part::Directory(Supply::CACHE, _) => (cache.to_owned(), purpose.to_owned()),
+            Part::Directory(Sources::CACHE, _) => (cache.to_owned(), purpose.to_owned()),
             Part::Program if program.is_some() => return None,
             _ => (part.path(), purpose.to_owned()),
         };
@@ -118,8 +118,8 @@ fn list(parts: &[Parts], cache: &Path) -> Vec<Installed> {
 }
 
 /// Keeps `suture leave` from removing what a command is installing. It waits for a removal that has begun.
-pub(crate) fn lock_to_install(voice: &dyn Voice) -> Result<File, Failure> {
-    locks::shared(Path::new(LOCK), voice)
+pub(crate) fn lock_to_install(progress: &dyn Progress) -> Result<File, Failure> {
+    locks::shared(Path::new(LOCK), progress)
 }
 
 /// The counterpart, which doesn't wait for a long build.

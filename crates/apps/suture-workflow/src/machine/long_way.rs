@@ -13,14 +13,14 @@ use suture_host::comparison::PROJECT_FILE;
 use suture_host::pipeline::{self, Outcome, Request};
 
 use super::{is_root, scratch, write};
-use crate::Voice;
+use crate::Progress;
 
 /// Runs the build pipeline in a child. `marks` is the text of `suture.toml`, unless the source tree has that file.
 pub(crate) fn build(
     request: impl Into<Request>,
     marks: Option<&str>,
     needs_root: bool,
-    voice: &dyn Voice,
+    progress: &dyn Progress,
 ) -> Result<Outcome, Failure> {
     const REQUEST: &str = "request.json";
     let request = serde_json::to_vec(&request.into())
@@ -29,7 +29,7 @@ pub(crate) fn build(
     write(&work.path().join(REQUEST), 0o644, request)?;
     marks.map_or(Ok(()), |marks| write(&work.path().join(PROJECT_FILE), 0o644, marks))?;
     let mut outcome =
-        Suture::new(&[pipeline::COMMAND, REQUEST]).by_root(needs_root).run(work.path(), voice)?;
+        Suture::new(&[pipeline::COMMAND, REQUEST]).by_root(needs_root).run(work.path(), progress)?;
     if let Outcome::Built(built) | Outcome::Ported(_, Some(built)) = &mut outcome {
         let mut kept = work.path().read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
         let fixed = kept.find(|file| file.extension().is_some_and(|end| end == "new"));
@@ -80,7 +80,11 @@ impl Suture {
     }
 
     /// Its document, whatever its exit code, unless that is an error.
-    pub(crate) fn run<T: DeserializeOwned>(self, directory: &Path, voice: &dyn Voice) -> Result<T, Failure> {
+    pub(crate) fn run<T: DeserializeOwned>(
+        self,
+        directory: &Path,
+        progress: &dyn Progress,
+    ) -> Result<T, Failure> {
         let mut command = Command::new("/proc/self/exe");
         let name = format!("`suture {}`", self.arguments[0].display());
         let mut failure = Failure::unexpected(format!("{name} has given no answer"));
@@ -101,7 +105,7 @@ impl Suture {
                 last = String::from_utf8_lossy(&line).into_owned();
                 has_failed |= last.starts_with("error:");
                 if !has_failed && !last.starts_with("note:") {
-                    voice.step(&format!("  {last}"));
+                    progress.step(&format!("  {last}"));
                 }
             }
             waiting.join().ok()?.ok()

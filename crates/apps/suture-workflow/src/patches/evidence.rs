@@ -9,7 +9,7 @@ use suture_fleet_api::software::Component;
 use suture_host::pipeline::Outcome;
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::update::{FixStatus, FixStatuses, Step, Target, halved, merge};
-use suture_proposal::upstream::UpstreamTests;
+use suture_proposal::upstream::{PortReviews, UpstreamTests};
 
 const NO_VERDICT: &str = "the build has given no verdict";
 
@@ -26,6 +26,7 @@ pub(super) struct Evidence<'t> {
     /// Whether a local JVM would keep results of the old code.
     pub(super) leaves_old_state: bool,
     pub(super) tests: UpstreamTests,
+    pub(super) ports: PortReviews,
     /// For each ported fix, the old functions that don't keep it from protecting.
     pub(super) unrelated_code: BTreeMap<String, BTreeSet<String>>,
     /// Whether nothing has failed that may work another time, such as a download.
@@ -48,6 +49,7 @@ impl<'t> Evidence<'t> {
             is_ported: false,
             leaves_old_state: false,
             tests: UpstreamTests::new(),
+            ports: PortReviews::new(),
             unrelated_code: BTreeMap::new(),
             is_conclusive: true,
             delta,
@@ -62,13 +64,13 @@ impl<'t> Evidence<'t> {
     }
 
     /// A file that was not built.
-    pub(super) fn skipped(target: &'t Target, fate: &FixStatus) -> Self {
-        Self { code: target.steps.iter().flat_map(|step| step.all(fate)).collect(), ..Self::new(target) }
+    pub(super) fn skipped(target: &'t Target, status: &FixStatus) -> Self {
+        Self { code: target.steps.iter().flat_map(|step| step.all(status)).collect(), ..Self::new(target) }
     }
 
     /// The first result, if all vulnerabilities of the file stay open.
     pub(super) fn total_failure(&self) -> Option<&FixStatus> {
-        let is_lost = self.code.values().all(|fate| matches!(fate, FixStatus::Open(_)));
+        let is_lost = self.code.values().all(|status| matches!(status, FixStatus::Open(_)));
         let mut tried =
             self.target.steps.iter().filter(|step| step.to.is_some()).flat_map(|step| &step.holes);
         tried.find_map(|id| self.code.get(id)).filter(|_| is_lost)
@@ -76,18 +78,18 @@ impl<'t> Evidence<'t> {
 
     /// The vulnerabilities that its delta closes.
     pub(super) fn closed(&self) -> BTreeSet<&String> {
-        let is_closed = |(id, fate): &(&String, &FixStatus)| {
-            **fate == FixStatus::Live && !self.incomplete.contains_key(*id)
+        let is_closed = |(id, status): &(&String, &FixStatus)| {
+            **status == FixStatus::Live && !self.incomplete.contains_key(*id)
         };
         self.code.iter().filter(is_closed).map(|(id, _)| id).collect()
     }
 
-    pub(super) fn add_all(&mut self, step: &Step, fate: &FixStatus) {
-        merge(&mut self.code, step.all(fate));
+    pub(super) fn add_all(&mut self, step: &Step, status: &FixStatus) {
+        merge(&mut self.code, step.all(status));
     }
 
-    pub(super) fn add_one(&mut self, id: &str, fate: FixStatus) {
-        merge(&mut self.code, [(id.to_owned(), fate)].into());
+    pub(super) fn add_one(&mut self, id: &str, status: FixStatus) {
+        merge(&mut self.code, [(id.to_owned(), status)].into());
     }
 
     /// The results so far, for [`Self::retry`].
@@ -126,15 +128,16 @@ impl<'t> Evidence<'t> {
         let mut contained = BTreeSet::new();
         for verdict in built.split.iter().flat_map(|split| &split.verdicts) {
             let Some(id) = &verdict.id else { continue };
-            let fate = match verdict.state {
+            let status = match verdict.state {
                 State::Live | State::LiveInPart if built.chosen().delta.is_some() => FixStatus::Live,
                 State::NotInProgram => FixStatus::NotInProgram,
                 State::Live | State::LiveInPart | State::NeedsRestart => open(verdict.why.clone()),
             };
             contained.extend((verdict.state == State::Live).then_some(id));
-            fates.insert(id.clone(), fate);
+            fates.insert(id.clone(), status);
         }
-        for (id, _) in fates.iter().filter(|(id, fate)| **fate == FixStatus::Live && !contained.contains(id))
+        for (id, _) in
+            fates.iter().filter(|(id, status)| **status == FixStatus::Live && !contained.contains(id))
         {
             self.libraries
                 .insert(id.clone(), built.also_changed().filter(|file| file.is_library()).cloned().collect());
@@ -143,10 +146,10 @@ impl<'t> Evidence<'t> {
     }
 
     fn record(&mut self, step: &Step, fates: FixStatuses, coverage: &Coverage) {
-        for (id, fate) in &fates {
+        for (id, status) in &fates {
             self.incomplete
                 .extend(coverage.omission(id).map(|why| (id.clone(), FixStatus::Open(why.to_owned()))));
-            if *fate == FixStatus::NotInProgram && !coverage.changes_code {
+            if *status == FixStatus::NotInProgram && !coverage.changes_code {
                 let (name, to) = (&step.from.name, step.to.as_deref().unwrap_or_default());
                 let why = format!(
                     "{name} {to} changes no code of {}, so a patch can't contain its fix; see the advisory",
@@ -171,13 +174,16 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
         if let Some((id, why)) = halved(&files.iter().map(|file| &file.code).collect::<Vec<_>>()) {
             let half =
                 FixStatus::Open(format!("the patch would have only a part of the fix for {id}: {why}"));
-            fates.values_mut().filter(|fate| **fate == FixStatus::Live).for_each(|fate| *fate = half.clone());
+            fates
+                .values_mut()
+                .filter(|status| **status == FixStatus::Live)
+                .for_each(|status| *status = half.clone());
         }
         // The fixed code is worth running even where a setting or a dependency keeps the vulnerability open.
-        let has_fixed_code = fates.values().any(|fate| *fate == FixStatus::Live);
-        for (id, fate) in &mut fates {
+        let has_fixed_code = fates.values().any(|status| *status == FixStatus::Live);
+        for (id, status) in &mut fates {
             let incomplete = files.iter().find_map(|file| file.incomplete.get(id).cloned());
-            let doubt = match fate {
+            let doubt = match status {
                 FixStatus::Live => incomplete.or_else(|| unpatched_library(&files, id, loaded)),
                 FixStatus::NotInProgram => {
                     incomplete.or_else(|| files.iter().find_map(|file| file.unproven.get(id).cloned()))
@@ -185,7 +191,7 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
                 FixStatus::Restart | FixStatus::Open(_) => None,
             };
             if let Some(open) = doubt {
-                *fate = open;
+                *status = open;
             }
         }
         for file in files.into_iter().filter(|_| has_fixed_code) {
@@ -199,6 +205,9 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
             made.raised.extend(file.raised);
             for (id, tests) in file.tests {
                 made.tests.entry(id).or_default().extend(tests);
+            }
+            for (id, review) in file.ports {
+                review.add_to(&mut made.ports, &id);
             }
         }
         merge(&mut made.fates, fates);
@@ -263,7 +272,7 @@ mod tests {
         conclude([files], loaded)
             .fates
             .into_iter()
-            .filter_map(|(id, fate)| matches!(fate, FixStatus::Open(_)).then_some(id))
+            .filter_map(|(id, status)| matches!(status, FixStatus::Open(_)).then_some(id))
             .collect()
     }
 

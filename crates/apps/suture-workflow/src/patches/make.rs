@@ -13,25 +13,25 @@ use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::update::{FixStatus, FixStatuses, Step, Target, Update};
 
 use super::evidence::{self, Evidence};
-use super::{Supply, failure, reason};
-use crate::Voice;
+use super::{Sources, failure, reason};
+use crate::Progress;
 use crate::ecosystems::{self, Job};
 use crate::machine::long_way;
 
 pub(crate) struct Maker<'a> {
-    pub(crate) supply: &'a Supply,
+    pub(crate) sources: &'a Sources,
     /// The text of `suture.toml`.
     pub(crate) marks: Option<&'a str>,
     /// The services of this machine. Their files are taken as they run.
     pub(crate) local: &'a [Running],
     /// Whether somebody reads the source change, before it is rolled out in stages.
     pub(crate) is_reviewed: bool,
-    pub(crate) voice: &'a dyn Voice,
+    pub(crate) progress: &'a dyn Progress,
 }
 
 /// Why a step is not even tried.
-pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<String> {
-    Job::of(target, step, supply).map_or_else(Some, |job| {
+pub(crate) fn obstacle(target: &Target, step: &Step, sources: &Sources) -> Option<String> {
+    Job::of(target, step, sources).map_or_else(Some, |job| {
         job.ecosystem.obstacle(&job).filter(|_| !step.is_ported() || target.is_jar())
     })
 }
@@ -40,20 +40,20 @@ pub(crate) fn obstacle(target: &Target, step: &Step, supply: &Supply) -> Option<
 pub(crate) fn prepare_twin(
     package: &Component,
     path: &str,
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<(), Failure> {
     let name = format!("{}={}", package.name, package.version);
     long_way::build(
-        ecosystems::package(Some(name), path, None, PackageFix::Prepare, supply),
+        ecosystems::package(Some(name), path, None, PackageFix::Prepare, sources),
         None,
         false,
-        voice,
+        progress,
     )
     .map(drop)
 }
 
-/// The fate of the vulnerabilities whose build has failed. Only an interruption stays an error.
+/// The status of the vulnerabilities whose build has failed. Only an interruption stays an error.
 fn open_after(
     result: Result<(), Failure>,
     evidence: &mut Evidence<'_>,
@@ -92,7 +92,7 @@ impl Maker<'_> {
 
     /// A jar's published release needs no compiler, so it comes first unless a recipe says otherwise.
     fn target<'t>(&self, target: &'t Target) -> Result<Evidence<'t>, Failure> {
-        let can_port = |step: &Step| step.is_ported() && obstacle(target, step, self.supply).is_none();
+        let can_port = |step: &Step| step.is_ported() && obstacle(target, step, self.sources).is_none();
         // Only the first artifact of a jar is the jar itself.
         let own = target
             .steps
@@ -124,17 +124,17 @@ impl Maker<'_> {
     ) -> Result<Evidence<'t>, Failure> {
         let mut evidence = Evidence::new(target);
         let (ported, whole): (Vec<_>, Vec<_>) = target.steps.iter().partition(|step| is_ported(step));
-        if let Some(fate) = open_after(self.port(&ported, &mut evidence), &mut evidence)? {
+        if let Some(status) = open_after(self.port(&ported, &mut evidence), &mut evidence)? {
             for step in ported {
-                evidence.add_all(step, &fate);
+                evidence.add_all(step, &status);
             }
         }
         for step in whole {
             let (before, mut next) = (evidence.results(), Some(step.clone()));
             while let Some(step) = next {
                 evidence.retry(&step, &before);
-                if let Some(fate) = open_after(self.step(&step, &mut evidence), &mut evidence)? {
-                    evidence.add_all(&step, &fate);
+                if let Some(status) = open_after(self.step(&step, &mut evidence), &mut evidence)? {
+                    evidence.add_all(&step, &status);
                 }
                 let registry =
                     ecosystems::registry(step.from.ecosystem).filter(|_| !evidence.taken.contains(&step));
@@ -153,13 +153,13 @@ impl Maker<'_> {
     fn step(&self, step: &Step, evidence: &mut Evidence<'_>) -> Result<(), Failure> {
         let alone = Job {
             local: self.local,
-            ..Job::of(evidence.target, step, self.supply).map_err(Failure::not_live_patchable)?
+            ..Job::of(evidence.target, step, self.sources).map_err(Failure::not_live_patchable)?
         };
         let Job { target, from, to, ecosystem, .. } = alone;
         if let Some(why) = ecosystem.obstacle(&alone) {
             return Err(Failure::not_live_patchable(why));
         }
-        self.voice.step(&format!("{}: {} {} to {to}", target.path, from.name, from.version));
+        self.progress.step(&format!("{}: {} {} to {to}", target.path, from.name, from.version));
         let outcome = self.build(&Job { taken: &evidence.taken, ..alone }, evidence.is_ported)?;
         let built = match &outcome {
             Outcome::Built(built) if built.chosen().delta.is_some() => built,
@@ -211,7 +211,7 @@ impl Maker<'_> {
                 job.from.name
             )));
         }
-        long_way::build(subject, self.marks, is_package && !job.target.is_jar(), self.voice)
+        long_way::build(subject, self.marks, is_package && !job.target.is_jar(), self.progress)
     }
 
     pub(super) fn delta(&self, job: &Job<'_>, built: &Built) -> Result<Delta, Failure> {
@@ -244,14 +244,14 @@ impl Maker<'_> {
 
     /// A jar goes live without its sources, so they may be missing.
     fn published_change(&self, job: &Job<'_>) -> Result<Vec<u8>, Failure> {
-        self.voice.step("  fetching the sources, for the reviewer");
+        self.progress.step("  fetching the sources, for the reviewer");
         match job
             .ecosystem
             .source_change(job)
             .map_err(|error| failure("the sources can't be fetched", &error))
         {
             Err(failure) if failure.code != INTERRUPTED => {
-                self.voice.note(&format!(
+                self.progress.note(&format!(
                     "the source change of {} can't be shown: {}",
                     job.from.name,
                     reason(&failure)

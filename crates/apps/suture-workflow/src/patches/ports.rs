@@ -5,7 +5,7 @@ use suture_fleet_api::proposal::plain;
 use suture_host::Failure;
 use suture_host::pipeline::{Outcome, Ported, Request};
 use suture_proposal::update::{FixStatus, Step};
-use suture_proposal::upstream::sentences;
+use suture_proposal::upstream::{Confirmation, sentences};
 use suture_text::page::{clean, counted};
 
 use super::evidence::Evidence;
@@ -31,12 +31,12 @@ impl Maker<'_> {
         let Some((first, _)) = tried.first() else { return Ok(()) };
         let job = Job {
             local: self.local,
-            ..Job::of(evidence.target, first, self.supply).map_err(Failure::usage)?
+            ..Job::of(evidence.target, first, self.sources).map_err(Failure::usage)?
         };
-        self.voice.step(&format!("{}: porting the fix of each vulnerability", job.target.path));
+        self.progress.step(&format!("{}: porting the fix of each vulnerability", job.target.path));
         let subject = job.ecosystem.port(&job, fixes, self.witnesses(job.target))?;
         let request = Request { is_staged: self.is_reviewed, ..subject.into() };
-        let (results, built) = match long_way::build(request, self.marks, false, self.voice)? {
+        let (results, built) = match long_way::build(request, self.marks, false, self.progress)? {
             Outcome::Ported(results, built) if results.len() == tried.len() => (results, built),
             _ => return Err(Failure::unexpected("the build has given no verdict")),
         };
@@ -46,7 +46,7 @@ impl Maker<'_> {
             evidence.taken.extend(steps.iter().copied().cloned());
             evidence.is_ported = true;
         }
-        for ((step, id), Ported { status, draft, tests, may_be_transient, unrelated, .. }) in
+        for ((step, id), Ported { mut status, draft, tests, review, may_be_transient, unrelated }) in
             tried.into_iter().zip(results)
         {
             evidence.is_conclusive &= !may_be_transient;
@@ -56,12 +56,27 @@ impl Maker<'_> {
                 // One vulnerability may have a fix in a module, and another in Go's copy of that.
                 known.retain(|function| unrelated.contains(function));
             }
+            match (&mut status, review) {
+                (FixStatus::Live, Some(mut review)) => {
+                    if review.doubt().is_some() && step.recipe(id).is_some_and(recipes::is_shipped) {
+                        review.confirmation = Confirmation::Probe;
+                    }
+                    for sentence in review.sentences() {
+                        self.progress.detail(&clean(&format!("{id}: {sentence}")));
+                    }
+                    review.add_to(&mut evidence.ports, id);
+                }
+                (FixStatus::Open(why), Some(_)) => {
+                    *why = format!("{why}; `--unconfirmed {id}` tries that port all the same");
+                }
+                _ => {}
+            }
             match (&status, draft, step.recipe(id)) {
                 (FixStatus::Open(why), Some(take), None) => {
                     drafts += usize::from(self.draft(step, id, take, why).is_ok());
                 }
                 (FixStatus::Live, _, Some(recipe)) => {
-                    self.voice
+                    self.progress
                         .detail(&clean(&format!("{id} is ported {}", recipe.statements().join(" It is "))));
                 }
                 _ => {}
@@ -70,14 +85,14 @@ impl Maker<'_> {
         }
         evidence.unrelated_code.retain(|_, functions| !functions.is_empty());
         for sentence in sentences(evidence.tests.iter().filter(|(_, tests)| !tests.is_empty())) {
-            self.voice.detail(&clean(&sentence));
+            self.progress.detail(&clean(&sentence));
         }
         if drafts > 0 {
-            self.voice.detail(&format!(
+            self.progress.detail(&format!(
                 "{} has {} for the refused fixes; finished recipes belong in {}",
-                self.supply.cache.join(DRAFTS).display(),
+                self.sources.cache.join(DRAFTS).display(),
                 counted(drafts, "draft"),
-                self.supply.place(recipes::FOLDER).display()
+                self.sources.place(recipes::FOLDER).display()
             ));
         }
         Ok(())
@@ -85,7 +100,7 @@ impl Maker<'_> {
 
     /// An existing draft stays, because somebody may be working on it.
     fn draft(&self, Step { from, .. }: &Step, id: &str, take: Take, why: &str) -> Result<(), Failure> {
-        let file = self.supply.cache.join(DRAFTS).join(plain(&format!("{id}-{}", from.version)) + ".toml");
+        let file = self.sources.cache.join(DRAFTS).join(plain(&format!("{id}-{}", from.version)) + ".toml");
         if file.exists() {
             Ok(())
         } else {

@@ -17,7 +17,7 @@ use suture_proposal::bundle::{self, Made};
 use suture_proposal::update::{FixStatus, FixStatuses, PortInputs, Step, Update, merge};
 use suture_trust::Digest;
 
-use super::Supply;
+use super::Sources;
 use super::make::obstacle;
 use crate::ecosystems::registry;
 use crate::machine::footprint::FIX_STATE;
@@ -42,6 +42,9 @@ struct Record {
     is_conclusive: bool,
     /// Whether the attempt made a patch, for this vulnerability or another.
     has_patch: bool,
+    /// The SHA-256 of a team's earlier bundle that has the same patch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    same_as: Option<String>,
 }
 
 /// The records of one build, by the ids of vulnerabilities.
@@ -68,8 +71,8 @@ fn digest(value: &serde_json::Value) -> String {
     Digest::of(value.to_string().as_bytes()).to_string()
 }
 
-fn cache(supply: &Supply) -> PathBuf {
-    suture_host::files::cache(None).ok().filter(|_| !is_root()).unwrap_or_else(|| supply.cache.clone())
+fn cache(sources: &Sources) -> PathBuf {
+    suture_host::files::cache(None).ok().filter(|_| !is_root()).unwrap_or_else(|| sources.cache.clone())
 }
 
 fn ports(update: &Update, build: &str, id: &str) -> Vec<PortInputs> {
@@ -86,6 +89,7 @@ fn of_attempt(update: &Update, build: &str, made: &Made, inputs: &str) -> OfBuil
             inputs: inputs.to_owned(),
             is_conclusive: made.is_conclusive,
             has_patch: !made.deltas.is_empty(),
+            same_as: None,
         };
         Some((id.clone(), record))
     };
@@ -98,20 +102,20 @@ fn of_attempt(update: &Update, build: &str, made: &Made, inputs: &str) -> OfBuil
 
 impl Records {
     /// Those of `suture fix`. `witnesses` are the JVMs whose state helps to choose the fixes.
-    pub(crate) fn of_machine(update: &Update, supply: &Supply, witnesses: &[i32]) -> Self {
-        Self::of(FIX_STATE.into(), update, supply, witnesses)
+    pub(crate) fn of_machine(update: &Update, sources: &Sources, witnesses: &[i32]) -> Self {
+        Self::of(FIX_STATE.into(), update, sources, witnesses)
     }
 
     /// Those of `propose` and the builder.
-    pub(crate) fn of_team(update: &Update, supply: &Supply) -> Self {
-        Self::of(cache(supply), update, supply, &[])
+    pub(crate) fn of_team(update: &Update, sources: &Sources) -> Self {
+        Self::of(cache(sources), update, sources, &[])
     }
 
-    fn of(directory: PathBuf, update: &Update, supply: &Supply, witnesses: &[i32]) -> Self {
+    fn of(directory: PathBuf, update: &Update, sources: &Sources, witnesses: &[i32]) -> Self {
         let (mut obstacles, mut all) = (Vec::new(), Vec::new());
-        let earlier = earlier::refusals(&cache(supply), update);
+        let earlier = earlier::refusals(&cache(sources), update);
         for target in &update.targets {
-            obstacles.extend(target.steps.iter().map(|step| obstacle(target, step, supply)));
+            obstacles.extend(target.steps.iter().map(|step| obstacle(target, step, sources)));
             let records: OfBuild = read(&file(&directory, &target.build));
             let ids = target.steps.iter().flat_map(|step| &step.holes);
             all.extend(ids.map(|id| (id.clone(), records.get(id).or(earlier.get(id)).cloned())));
@@ -124,8 +128,8 @@ impl Records {
             program,
             update.targets,
             obstacles,
-            supply.accepted,
-            supply.archives,
+            sources.accepted,
+            sources.archives,
             witnesses
         ]);
         Self { directory, inputs: digest(&inputs), all }
@@ -162,6 +166,16 @@ impl Records {
         !self.reasons().is_empty() && self.conclusive().is_none()
     }
 
+    /// Whether today's inputs have given the patch of this bundle.
+    pub(crate) fn confirms(&self, bundle: &str) -> bool {
+        self.has_same_inputs()
+            && self
+                .all
+                .iter()
+                .flat_map(|(_, record)| record)
+                .all(|record| record.same_as.as_deref() == Some(bundle))
+    }
+
     pub(crate) fn reasons(&self) -> Reasons {
         let reason = |(id, record): &(String, Option<Record>)| match &record.as_ref()?.status {
             FixStatus::Open(why) => Some((id.clone(), why.clone())),
@@ -171,11 +185,13 @@ impl Records {
     }
 
     /// A record that can't be written only costs another attempt.
-    pub(crate) fn remember(&self, update: &Update, made: &Made) {
+    pub(crate) fn remember(&self, update: &Update, made: &Made, same_as: Option<&str>) {
         for build in update.builds() {
             let file = file(&self.directory, &build);
             let mut records: OfBuild = read(&file);
-            records.extend(of_attempt(update, &build, made, &self.inputs));
+            for (id, record) in of_attempt(update, &build, made, &self.inputs) {
+                records.insert(id, Record { same_as: same_as.map(str::to_owned), ..record });
+            }
             // A reason may quote private source.
             let _ = write(&file, 0o600, serde_json::json!(records).to_string());
         }

@@ -16,8 +16,8 @@ use suture_proposal::update::Update;
 use suture_rehearsal::{Settings, Summary};
 use suture_trust::Digest;
 
-use super::{Supply, reason};
-use crate::Voice;
+use super::{Sources, reason};
+use crate::Progress;
 use crate::ecosystems::{Job, Rehearsal};
 use crate::machine::long_way::Suture;
 use crate::machine::{scratch, write};
@@ -37,12 +37,12 @@ pub(crate) fn run(
     (bundle, whole): (&[u8], &Made),
     parts: &[(&Update, &Made)],
     services: &[&Service],
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<Value, Failure> {
     let (mut trials, mut warned) = (Vec::new(), Vec::new());
     for part in parts {
-        let (more, untried) = of_part((bundle, whole), *part, services, supply, voice)?;
+        let (more, untried) = of_part((bundle, whole), *part, services, sources, progress)?;
         warned.extend(untried.into_iter().chain(more.iter().filter_map(|trial| trial.warning.clone())));
         trials.extend(more);
     }
@@ -56,8 +56,8 @@ fn of_part(
     (bundle, whole): (&[u8], &Made),
     (update, made): (&Update, &Made),
     services: &[&Service],
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<(Vec<Trial>, Vec<String>), Failure> {
     let (work, mut trials, mut problem) = (scratch()?, Vec::<Trial>::new(), None);
     write(&work.path().join(BUNDLE), 0o644, bundle)?;
@@ -67,14 +67,14 @@ fn of_part(
     for service in services {
         let runs = |delta: &&Delta| service.files.iter().any(|file| file.build == delta.facts.old_build_id);
         if made.deltas.iter().filter(runs).any(|delta| is_untried(&trials, delta)) {
-            voice.step(&format!("rehearsing {} with {}", update.subject, service.name));
+            progress.step(&format!("rehearsing {} with {}", update.subject, service.name));
             // Another service with the same library may start where this one doesn't.
             let trial =
-                offered(work.path(), (update, whole), supply, voice).transpose().unwrap_or_else(|| {
+                offered(work.path(), (update, whole), sources, progress).transpose().unwrap_or_else(|| {
                     let (file, derived) =
-                        (work.path().join(SETTINGS), derived(work.path(), update, service, supply)?);
+                        (work.path().join(SETTINGS), derived(work.path(), update, service, sources)?);
                     write(&file, 0o644, derived.settings)?;
-                    once(work.path(), &file, &[], supply, voice)
+                    once(work.path(), &file, &[], sources, progress)
                         .map(|trial| Trial { warning: derived.warning, ..trial })
                 });
             match trial {
@@ -103,7 +103,7 @@ fn of_part(
         let why = format!("it can't be rehearsed: {}", failure.why.as_ref().unwrap_or(&failure.what));
         let help = format!(
             "write {}; `suture rehearse --help` has its keys",
-            supply.place(&own_file(update)).display()
+            sources.place(&own_file(update)).display()
         );
         return Err(failure.why(&why).help(help));
     }
@@ -116,14 +116,14 @@ fn of_part(
 pub(crate) fn as_offered(
     bundle: &[u8],
     built: (&Update, &Made),
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<Option<Summary>, Failure> {
     let work = scratch()?;
     write(&work.path().join(BUNDLE), 0o644, bundle)?;
-    let trial = match offered(work.path(), built, supply, voice) {
+    let trial = match offered(work.path(), built, sources, progress) {
         Err(failure) if failure.code != INTERRUPTED => {
-            voice.note(&format!("{} can't judge the patch: {}", own_file(built.0), reason(&failure)));
+            progress.note(&format!("{} can't judge the patch: {}", own_file(built.0), reason(&failure)));
             None
         }
         trial => trial?,
@@ -139,13 +139,13 @@ pub(crate) fn restart(
     bundle: &[u8],
     update: &Update,
     service: &Service,
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<(Summary, Value), Failure> {
     let (work, daemon) = (scratch()?, suture_proposal::restart::daemon(service));
-    let (own, derived) = (supply.place(&format!("{daemon}.rehearsal.toml")), work.path().join(SETTINGS));
+    let (own, derived) = (sources.place(&format!("{daemon}.rehearsal.toml")), work.path().join(SETTINGS));
     write(&work.path().join(BUNDLE), 0o644, bundle)?;
-    voice.step(&format!("rehearsing the restart of {daemon}"));
+    progress.step(&format!("rehearsing the restart of {daemon}"));
     suture_builder::require_sandbox().map_err(|error| {
         Failure::unexpected("it can't be rehearsed")
             .why(&format!("it can't be rehearsed: {error}"))
@@ -153,11 +153,11 @@ pub(crate) fn restart(
     })?;
     let attempt = || {
         if own.exists() {
-            return once(work.path(), &own, &[], supply, voice);
+            return once(work.path(), &own, &[], sources, progress);
         }
         let Rehearsal { settings, warning } = of_old_files(work.path(), bundle, update, service)?;
         write(&derived, 0o644, settings)?;
-        once(work.path(), &derived, &[], supply, voice).map(|trial| Trial { warning, ..trial })
+        once(work.path(), &derived, &[], sources, progress).map(|trial| Trial { warning, ..trial })
     };
     let Trial { settings, summary, warning } = attempt().map_err(|failure| {
         let why = format!("it can't be rehearsed: {}", failure.why.as_ref().unwrap_or(&failure.what));
@@ -214,12 +214,12 @@ pub(crate) fn with_file(
     bundle: &[u8],
     made: &Made,
     file: &Path,
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<Summary, Failure> {
     let work = scratch()?;
     write(&work.path().join(BUNDLE), 0o644, bundle)?;
-    once(work.path(), file, &fixed_builds(work.path(), made)?, supply, voice).map(|trial| trial.summary)
+    once(work.path(), file, &fixed_builds(work.path(), made)?, sources, progress).map(|trial| trial.summary)
 }
 
 /// Writes them into `work`, and returns their names.
@@ -242,15 +242,15 @@ fn own_file(update: &Update) -> String {
 fn offered(
     work: &Path,
     (update, made): (&Update, &Made),
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<Option<Trial>, Failure> {
-    let file = supply.place(&own_file(update));
+    let file = sources.place(&own_file(update));
     if !file.exists() {
         return Ok(None);
     }
-    let trial = once(work, &file, &fixed_builds(work, made)?, supply, voice)?;
-    trial.summary.warnings.iter().for_each(|warning| voice.note(&suture_text::page::clean(warning)));
+    let trial = once(work, &file, &fixed_builds(work, made)?, sources, progress)?;
+    trial.summary.warnings.iter().for_each(|warning| progress.note(&suture_text::page::clean(warning)));
     let warning = Some(format!("the copy ran as the author's own {} says", own_file(update)));
     Ok(Some(Trial { warning, ..trial }))
 }
@@ -259,8 +259,8 @@ fn once(
     work: &Path,
     file: &Path,
     fixed: &[&str],
-    supply: &Supply,
-    voice: &dyn Voice,
+    sources: &Sources,
+    progress: &dyn Progress,
 ) -> Result<Trial, Failure> {
     let bytes = files::read(file, "the rehearsal file")?;
     let installs = Settings::parse(&files::text(file, "the rehearsal file", &bytes)?)
@@ -268,19 +268,19 @@ fn once(
     let command = Suture::new(&["rehearse", BUNDLE])
         .with("settings", [file])
         .with("fixed", fixed)
-        .with("cache", [&supply.cache])
-        .with("sources", &supply.sources);
+        .with("cache", [&sources.cache])
+        .with("sources", &sources.directory);
     Ok(Trial {
         settings: Digest::of(&bytes),
-        summary: command.by_root(installs).run(work, voice)?,
+        summary: command.by_root(installs).run(work, progress)?,
         warning: None,
     })
 }
 
 /// Derives a rehearsal file, and puts what it needs into `work`.
-fn derived(work: &Path, update: &Update, service: &Service, supply: &Supply) -> Result<Rehearsal, Failure> {
+fn derived(work: &Path, update: &Update, service: &Service, sources: &Sources) -> Result<Rehearsal, Failure> {
     for target in update.targets.iter().filter(|target| target.is_in(service)) {
-        let mut jobs = target.steps.iter().filter_map(|step| Job::of(target, step, supply).ok());
+        let mut jobs = target.steps.iter().filter_map(|step| Job::of(target, step, sources).ok());
         if let Some(job) = jobs.find(|job| job.ecosystem.obstacle(job).is_none())
             && let Some(rehearsal) = job.ecosystem.rehearsal(&job, work)?
         {

@@ -14,7 +14,7 @@ use reqwest::header::{ETAG, IF_NONE_MATCH};
 use suture_trust::Digest;
 
 use super::{exploited, folder};
-use crate::Voice;
+use crate::Progress;
 use crate::machine::write;
 
 /// Where OSV publishes its archives.
@@ -54,12 +54,12 @@ impl Download {
     }
 
     /// Returns whether it has asked the server. A failure leaves the earlier copy as it is.
-    pub(super) fn refresh(&self, voice: &dyn Voice) -> Result<bool, String> {
+    pub(super) fn refresh(&self, progress: &dyn Progress) -> Result<bool, String> {
         let confirmed = self.file.metadata().and_then(|file| file.modified());
         if confirmed.is_ok_and(|time| time.elapsed().is_ok_and(|age| age < REFRESH_AFTER)) {
             return Ok(false);
         }
-        voice.step(&format!("fetching {}", self.title));
+        progress.step(&format!("fetching {}", self.title));
         // The innermost cause is the most precise, and lacks the URL with its password.
         self.fetch().map(|()| true).map_err(|error| cause(&*error))
     }

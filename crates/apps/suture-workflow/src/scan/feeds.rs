@@ -14,10 +14,10 @@ use suture_proposal::advisories::Advisories;
 use super::download::{Download, OSV};
 use super::index::{Index, IndexFile};
 use super::{Data, exploited, folder};
-use crate::Voice;
+use crate::Progress;
 use crate::ecosystems::{Registry, registry};
 use crate::machine::is_root;
-use crate::patches::{AdvisoryOrigin, Supply};
+use crate::patches::{AdvisoryOrigin, Sources};
 
 const FOLDER: &str = "/var/lib/suture/advisories";
 const FETCHED_DAYS_MAX: i64 = 7;
@@ -59,11 +59,11 @@ struct Feed {
 impl Feeds {
     pub(super) fn read<'a>(
         components: impl Iterator<Item = &'a Component>,
-        supply: &Supply,
+        sources: &Sources,
         data: Data,
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Self {
-        let (server, folder) = match &supply.advisories {
+        let (server, folder) = match &sources.advisories {
             AdvisoryOrigin::Osv => (Some(OSV), Path::new(FOLDER)),
             AdvisoryOrigin::Mirror(url) => (Some(url.as_str()), Path::new(FOLDER)),
             AdvisoryOrigin::Folder(folder) => (None, folder.as_path()),
@@ -77,17 +77,17 @@ impl Feeds {
                 .extend(registry(component.ecosystem).map(|known| (known.name(), Feed::default())));
         }
         let cache =
-            files::cache(None).ok().filter(|_| !is_root() && supply.cache == Path::new(Supply::CACHE));
-        let cache = cache.as_ref().unwrap_or(&supply.cache);
+            files::cache(None).ok().filter(|_| !is_root() && sources.cache == Path::new(Sources::CACHE));
+        let cache = cache.as_ref().unwrap_or(&sources.cache);
         if let Some(server) = server {
-            feeds.download(server, cache, data, voice);
+            feeds.download(server, cache, data, progress);
         }
         for file in folder::files(folder).take_while(|_| files::may_exist(folder)) {
             match file {
                 Ok(file) if file.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip")) => {
                     feeds.read_archive(&file, cache);
                 }
-                Ok(file) if file.ends_with(exploited::FILE) => feeds.read_catalog(&file, voice),
+                Ok(file) if file.ends_with(exploited::FILE) => feeds.read_catalog(&file, progress),
                 Ok(file) => feeds.read_file(&file),
                 Err((place, why)) => feeds.reject(&place, &why),
             }
@@ -95,13 +95,13 @@ impl Feeds {
         feeds
     }
 
-    fn download(&mut self, server: &str, cache: &Path, data: Data, voice: &dyn Voice) {
+    fn download(&mut self, server: &str, cache: &Path, data: Data, progress: &dyn Progress) {
         let mut has_answered = false;
         for ecosystem in self.by_ecosystem.keys().copied().collect::<Vec<_>>() {
             let download = Download::archive(server, ecosystem, cache);
-            match (data == Data::Refreshed).then(|| download.refresh(voice)) {
+            match (data == Data::Refreshed).then(|| download.refresh(progress)) {
                 Some(Err(why)) => {
-                    voice.note(&format!("the advisories for {ecosystem} can't be downloaded: {why}"));
+                    progress.note(&format!("the advisories for {ecosystem} can't be downloaded: {why}"));
                     self.by_ecosystem.entry(ecosystem).or_default().download_failure = Some(why);
                 }
                 result => has_answered |= result == Some(Ok(true)),
@@ -112,19 +112,19 @@ impl Feeds {
         }
         // So a machine without a network doesn't wait for it, and a mirror without it isn't asked on each run.
         let catalog = Download::catalog(server, cache);
-        if has_answered && let Err(why) = catalog.refresh(voice) {
-            voice.detail(&format!("the catalog of exploited vulnerabilities can't be downloaded: {why}"));
+        if has_answered && let Err(why) = catalog.refresh(progress) {
+            progress.detail(&format!("the catalog of exploited vulnerabilities can't be downloaded: {why}"));
         }
         if files::may_exist(&catalog.file) {
-            self.read_catalog(&catalog.file, voice);
+            self.read_catalog(&catalog.file, progress);
         }
     }
 
-    fn read_catalog(&mut self, path: &Path, voice: &dyn Voice) {
+    fn read_catalog(&mut self, path: &Path, progress: &dyn Progress) {
         match File::open(path).map_err(|error| error.to_string()).and_then(exploited::read) {
             Ok(ids) => self.exploited.extend(ids),
             Err(why) => {
-                voice.note(&format!("{} is ignored, because {why}; replace or remove it", path.display()));
+                progress.note(&format!("{} is ignored, because {why}; replace or remove it", path.display()));
             }
         }
     }

@@ -55,6 +55,9 @@ pub struct Row {
     /// What the analysis of that patch could not check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub doubt: Option<&'static str>,
+    /// Why the backport in that patch isn't known to have the whole fix.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unconfirmed: Option<String>,
     /// The name of the processes.
     pub process: String,
     /// Their ids.
@@ -100,11 +103,13 @@ impl Report {
                 for (id, judged) in scan.assess(service, &is_patched, Timestamp::now()).verdicts {
                     let (evidence, obstacle) = evidence(scan, service, &judged, &patches).unzip();
                     let obstacle = obstacle.flatten();
-                    let mut closing = patches.iter().filter(|patch| {
+                    let closing = patches.iter().filter(|patch| {
                         evidence.is_some()
                             && scan.names(id).any(|name| patch.fix.closes(service, judged.file, name))
                     });
-                    let doubt = closing.find_map(|patch| patch.fix.doubt);
+                    let doubt = closing.clone().find_map(|patch| patch.fix.doubt);
+                    let mut doubted = closing.filter(|_| evidence == Some(PatchEvidence::Applied));
+                    let unconfirmed = doubted.find_map(|patch| patch.fix.record.as_ref()?.doubt(id));
                     let stale = patches
                         .iter()
                         .filter(|patch| {
@@ -116,6 +121,7 @@ impl Report {
                         obstacle: obstacle.filter(|_| stale.is_none()),
                         stale,
                         doubt,
+                        unconfirmed: unconfirmed.map(str::to_owned),
                         ..Row::of(scan, service, judged)
                     });
                     row.pids.push(*pid);
@@ -164,7 +170,10 @@ impl Row {
         if let Some(input) = self.stale {
             return Some(format!("its {input} has changed since its patch was made"));
         }
-        let words = self.evidence?.words();
+        let words = match &self.unconfirmed {
+            Some(why) => &format!("applied, but unconfirmed: {why}"),
+            None => self.evidence?.words(),
+        };
         Some(match (&self.obstacle, self.doubt) {
             (Some(why), _) => format!("{words} by its patch: {why}"),
             (None, Some(doubt)) => format!("{words}; {doubt}"),
@@ -192,6 +201,7 @@ impl Row {
             obstacle: None,
             stale: None,
             doubt: None,
+            unconfirmed: None,
             process: service.name.clone(),
             pids: Vec::new(),
             path: file.path.clone(),

@@ -22,7 +22,7 @@ const DAY: Duration = Duration::from_hours(24);
 
 struct Silent;
 
-impl Voice for Silent {
+impl Progress for Silent {
     fn step(&self, _: &str) {}
     fn note(&self, _: &str) {}
 }
@@ -71,8 +71,8 @@ fn zip(advisories: &[Value]) -> Vec<u8> {
     archive.finish().unwrap()
 }
 
-fn answer(service: &Service, supply: &Supply) -> Answer {
-    let scan = Scanner::default().scan(&[service], supply, Data::Refreshed, &Silent).scan;
+fn answer(service: &Service, sources: &Sources) -> Answer {
+    let scan = Scanner::default().scan(&[service], sources, Data::Refreshed, &Silent).scan;
     let assessment = scan.assess(service, &|_, _| false, Timestamp::now());
     if assessment.verdicts.values().any(|judged| judged.verdict == ScanVerdict::Open) {
         Answer::Open
@@ -84,7 +84,7 @@ fn answer(service: &Service, supply: &Supply) -> Answer {
 }
 
 fn in_folder(service: &Service, folder: &Path) -> Answer {
-    answer(service, &Supply { advisories: AdvisoryOrigin::Folder(folder.to_owned()), ..Supply::default() })
+    answer(service, &Sources { advisories: AdvisoryOrigin::Folder(folder.to_owned()), ..Sources::default() })
 }
 
 /// A fresh advisory for another module lies beside the file, so the ecosystem counts as covered.
@@ -192,8 +192,8 @@ fn missing_and_stale_advisories_are_not_a_check() {
 fn an_index_changes_no_result_and_counts_only_while_it_and_its_archive_are_unchanged() {
     let [folder, cache] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (file, advisories) = (folder.path().join("all.zip"), AdvisoryOrigin::Folder(folder.path().into()));
-    let supply = Supply { advisories, cache: cache.path().into(), ..Supply::default() };
-    let scan = || Scanner::default().scan(&[&service()], &supply, Data::Cached, &Silent).scan;
+    let sources = Sources { advisories, cache: cache.path().into(), ..Sources::default() };
+    let scan = || Scanner::default().scan(&[&service()], &sources, Data::Cached, &Silent).scan;
     let [one, other] = [MODULE, "example.org/others"].map(advisory);
     fs::write(&file, zip(&[other.clone(), one.clone()])).unwrap();
     let (whole, directory) = (scan(), cache.path().join("advisories"));
@@ -209,7 +209,7 @@ fn an_index_changes_no_result_and_counts_only_while_it_and_its_archive_are_uncha
     fs::write(&index, text.replace("[2]", "[1]")).unwrap();
     assert_eq!((scan(), fs::read_to_string(&index).unwrap()), (whole, text));
     fs::write(&file, zip(&[one, other])).unwrap();
-    assert_eq!(answer(&service(), &supply), Answer::Open);
+    assert_eq!(answer(&service(), &sources), Answer::Open);
 }
 
 #[test]
@@ -276,9 +276,9 @@ fn a_mirror_is_cached_refreshed_and_told_nothing() {
         })
     });
     let copy = download::Download::archive(&url, "Go", cache.path()).file;
-    let supply =
-        Supply { advisories: AdvisoryOrigin::Mirror(url), cache: cache.path().into(), ..Supply::default() };
-    assert_eq!(answer(&service(), &supply), Answer::Clean);
+    let sources =
+        Sources { advisories: AdvisoryOrigin::Mirror(url), cache: cache.path().into(), ..Sources::default() };
+    assert_eq!(answer(&service(), &sources), Answer::Clean);
     for (days, wanted) in [
         (0, Answer::Clean),
         (8, Answer::Clean),
@@ -287,7 +287,7 @@ fn a_mirror_is_cached_refreshed_and_told_nothing() {
         (1, Answer::Open),
     ] {
         age(&copy, days * DAY);
-        assert_eq!(answer(&service(), &supply), wanted);
+        assert_eq!(answer(&service(), &sources), wanted);
     }
     let requests = server.join().unwrap();
     let paths = requests.each_ref().map(|request| request.split(' ').nth(1).unwrap());
@@ -295,7 +295,7 @@ fn a_mirror_is_cached_refreshed_and_told_nothing() {
     assert_eq!(paths, [archive, catalog, archive, catalog, archive, archive, archive, catalog]);
     assert!(requests.iter().all(|request| !request.contains("frames")));
     assert!(requests[2].contains("if-none-match: \"1\""));
-    let scan = Scanner::default().scan(&[&service()], &supply, Data::Cached, &Silent).scan;
+    let scan = Scanner::default().scan(&[&service()], &sources, Data::Cached, &Silent).scan;
     assert!(scan.vulnerabilities[ID].known_exploited);
 }
 
@@ -310,27 +310,28 @@ fn a_missing_severity_comes_from_an_advisory_about_another_package() {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("go.json"), advisory(MODULE).to_string()).unwrap();
         fs::write(folder.path().join(name), content).unwrap();
-        let supply = Supply { advisories: AdvisoryOrigin::Folder(folder.path().into()), ..Supply::default() };
+        let sources =
+            Sources { advisories: AdvisoryOrigin::Folder(folder.path().into()), ..Sources::default() };
         let found =
-            &Scanner::default().scan(&[&service()], &supply, Data::Cached, &Silent).scan.vulnerabilities[ID];
+            &Scanner::default().scan(&[&service()], &sources, Data::Cached, &Silent).scan.vulnerabilities[ID];
         assert_eq!([&found.severity, &found.title], ["high", "Frames overflow"]);
     }
 }
 
 #[test]
 fn a_recipe_corrects_an_advisory_that_names_too_early_a_fix() {
-    let [advisories, sources] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [advisories, own] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     fs::write(advisories.path().join("a.json"), advisory(MODULE).to_string()).unwrap();
-    let supply = Supply {
+    let sources = Sources {
         advisories: AdvisoryOrigin::Folder(advisories.path().to_owned()),
-        sources: Some(sources.path().to_owned()),
-        ..Supply::default()
+        directory: Some(own.path().to_owned()),
+        ..Sources::default()
     };
     let answers = || {
         ["v0.9.0", "v1.1.0", "v1.3.0", "v1.4.0"].map(|version| {
             let mut service = service();
             service.files[0].components[0].version = version.into();
-            answer(&service, &supply)
+            answer(&service, &sources)
         })
     };
     assert_eq!(answers(), [Answer::Clean, Answer::Open, Answer::Clean, Answer::Clean]);
@@ -338,7 +339,7 @@ fn a_recipe_corrects_an_advisory_that_names_too_early_a_fix() {
         "version = 1\nadvisory = '{ID}'\ncomponent = '{MODULE}'\nserves = ['1.1.0']\nauthor = 'a test'\n\
          needs_restart = 'a reason'\nfixed = '1.4.0'"
     );
-    fs::create_dir(supply.place("recipes")).unwrap();
-    fs::write(supply.place("recipes/a.toml"), recipe).unwrap();
+    fs::create_dir(sources.place("recipes")).unwrap();
+    fs::write(sources.place("recipes/a.toml"), recipe).unwrap();
     assert_eq!(answers(), [Answer::Clean, Answer::Open, Answer::Open, Answer::Clean]);
 }

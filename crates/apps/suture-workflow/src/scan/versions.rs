@@ -15,9 +15,9 @@ use suture_text::page::{clean, listed};
 use suture_trust::Digest;
 
 use super::Data;
-use crate::Voice;
+use crate::Progress;
 use crate::machine::write;
-use crate::patches::Supply;
+use crate::patches::Sources;
 
 const PROGRAM_BYTES_MAX: u64 = 4 << 30;
 
@@ -58,9 +58,9 @@ impl Checkout {
     pub(super) fn of(
         file: &LoadedFile,
         running: &[PathBuf],
-        supply: &Supply,
+        sources: &Sources,
         data: Data,
-        voice: &dyn Voice,
+        progress: &dyn Progress,
     ) -> Self {
         if file.package().is_some()
             || file.components.iter().all(|component| component.ecosystem != Ecosystem::Go)
@@ -68,11 +68,11 @@ impl Checkout {
             return Self::default();
         }
         let target = Target { path: file.path.clone(), build: file.build.clone(), steps: Vec::new() };
-        let offered = running.is_empty().then(|| supply.program(&target)).flatten();
+        let offered = running.is_empty().then(|| sources.program(&target)).flatten();
         let copies: BTreeMap<_, _> =
             running.iter().chain(&offered).filter_map(|path| Some((stamp(path)?, path))).collect();
         let mut results = copies.into_iter().map(|(stamp, path)| {
-            let kept = supply
+            let kept = sources
                 .cache
                 .join("versions")
                 .join(format!("{:.32}.json", Digest::of(stamp.as_bytes()).to_string()));
@@ -84,7 +84,7 @@ impl Checkout {
                 |all: &Vec<Identified>| data == Data::Cached || all.iter().all(|found| found.is_published);
             known
                 .filter(is_final)
-                .or_else(|| (data == Data::Refreshed).then(|| search(file, path, &kept, voice)))
+                .or_else(|| (data == Data::Refreshed).then(|| search(file, path, &kept, progress)))
                 .unwrap_or_default()
         });
         // Any user can give a program the build-id of another.
@@ -146,12 +146,12 @@ fn stamp(path: &Path) -> Option<String> {
     Some(format!("{} {} {} {} {}", found.dev(), found.ino(), found.size(), found.ctime(), found.ctime_nsec()))
 }
 
-fn search(file: &LoadedFile, path: &Path, kept: &Path, voice: &dyn Voice) -> Vec<Identified> {
+fn search(file: &LoadedFile, path: &Path, kept: &Path, progress: &dyn Progress) -> Vec<Identified> {
     let Ok(content) = files::read_regular_up_to(path, "the program", PROGRAM_BYTES_MAX) else {
         return Vec::new();
     };
     let announce =
-        &mut |module: &str| voice.step(&format!("{}: looking for the release of {module}", file.path));
+        &mut |module: &str| progress.step(&format!("{}: looking for the release of {module}", file.path));
     let found = Recipe::of(&content).map(|recipe| recipe.identify(announce)).unwrap_or_default();
     // Without the file, the next scan searches again.
     let _ = write(kept, 0o644, serde_json::json!(found).to_string());

@@ -21,7 +21,7 @@ use suture_trust::{Kind, Role};
 
 use super::member::Member;
 use super::propose::require_stageable;
-use crate::patches::Supply;
+use crate::patches::Sources;
 use crate::patches::make::Maker;
 use crate::scan::Scanner;
 
@@ -115,7 +115,7 @@ impl Review<'_> {
             .flat_map(|proposal| {
                 self.member
                     .review(&proposal.name)
-                    .inspect_err(|failure| self.member.voice.note(&failure.in_one_line()))
+                    .inspect_err(|failure| self.member.progress.note(&failure.in_one_line()))
             })
             .filter(Self::is_restart)
             .collect()
@@ -161,14 +161,14 @@ impl Review<'_> {
         &self,
         reason: Option<&str>,
         after: Option<&str>,
-        supply: &Supply,
+        sources: &Sources,
     ) -> Result<Option<RolloutState>, Failure> {
         let mut statements = self.sign(Kind::Reviewed, json!({}))? + &self.sign(Kind::Approved, json!({}))?;
         if let Some(reason) = reason.filter(|_| self.needs_reason().unwrap_or(true)) {
             statements += &self.sign(Kind::Laxer, json!({ "reason": reason }))?;
         }
         let is_refused = !self.judged("")?.refusals.is_empty();
-        for delta in if is_refused { Vec::new() } else { self.build_again(supply)?.deltas } {
+        for delta in if is_refused { Vec::new() } else { self.build_again(sources)?.deltas } {
             let name =
                 suture_bundle::payload_name(&delta.facts).map(|name| name.to_string()).unwrap_or_default();
             let products = json!([{ "name": name, "digest": { "sha256": delta.facts.id } }]);
@@ -229,8 +229,8 @@ impl Review<'_> {
     }
 
     /// It takes the sources from this machine's archives, and the marks from the fleet as it is now.
-    fn build_again(&self, supply: &Supply) -> Result<Made, Failure> {
-        let (record, voice) = (&self.opened.record, self.member.voice);
+    fn build_again(&self, sources: &Sources) -> Result<Made, Failure> {
+        let (record, progress) = (&self.opened.record, self.member.progress);
         let differs = |why: &str| {
             Failure::refused(format!("{} can't be confirmed, and nothing was signed", self.name))
                 .with_code("not-reproduced")
@@ -254,7 +254,7 @@ impl Review<'_> {
             .collect();
         let update = Update { targets, ..record.update.clone() };
         let claimed: Vec<_> = self.patch.vulnerabilities.iter().map(String::as_str).collect();
-        Scanner::default().confirm(&update, &claimed, supply, voice).map_err(|why| differs(&why))?;
+        Scanner::default().confirm(&update, &claimed, sources, progress).map_err(|why| differs(&why))?;
         let software = self.member.server.ask(OperatorClient::software)?;
         let in_group = Nodes::of(&record.update, &software, &self.fleet.sources).in_group();
         let is_local = self.opened.dossier.answers.case.consensus_class == "local";
@@ -264,19 +264,19 @@ impl Review<'_> {
             ));
         }
         // On a shared machine, the author's builds must not stand in for the reviewer's.
-        let supply = &Supply {
+        let sources = &Sources {
             accepted: record.accepted.clone(),
-            cache: supply.cache.join("review"),
+            cache: sources.cache.join("review"),
             new_releases: true,
-            ..supply.clone()
+            ..sources.clone()
         };
-        super::images::fetch_programs(&update, &software, supply, voice)?;
+        super::images::fetch_programs(&update, &software, sources, progress)?;
         let maker = Maker {
-            supply,
+            sources,
             marks: marks::of(&record.update, !is_local),
             local: &[],
             is_reviewed: !self.opened.diff.is_empty(),
-            voice,
+            progress,
         };
         let made = if self.is_restart() {
             let again = maker.restart_again(&update, &record.fates)?;

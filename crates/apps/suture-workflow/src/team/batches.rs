@@ -181,11 +181,15 @@ impl Round<'_> {
                 return self.publish(parts, rehearsed);
             }
         }
-        for Part { mut proposed, .. } in parts.into_iter().filter(|part| part.is_due) {
+        for Part { mut proposed, made, .. } in parts.into_iter().filter(|part| part.is_due) {
             let Some(earlier) = proposed.earlier.take() else { continue };
+            if proposed.is_stale {
+                let update = &proposed.update;
+                Records::of_team(update, &self.terms.sources).remember(update, &made, earlier.bundle());
+            }
             if self.terms.again {
                 let name = &earlier.name;
-                self.member.voice.note(&format!(
+                self.member.progress.note(&format!(
                     "the rollout {name} has the same patch; roll it back before you propose that again"
                 ));
             }
@@ -200,7 +204,7 @@ impl Round<'_> {
         let progress = match tolerated(self.make(&mut proposed))? {
             Ok(made) if !made.deltas.is_empty() => return Ok(Some(Part { proposed, made, is_due })),
             Ok(made) => {
-                let why = |fate| if let FixStatus::Open(why) = fate { Some(why) } else { None };
+                let why = |status| if let FixStatus::Open(why) = status { Some(why) } else { None };
                 made.fates.into_values().find_map(why).map_or(Readiness::NotNeeded, Readiness::Failed)
             }
             Err(why) => Readiness::Failed(why),
@@ -212,20 +216,20 @@ impl Round<'_> {
         if let Some(why) = proposed.missing_tools.obstacle() {
             return Err(Failure::usage(why));
         }
-        let (update, supply, voice) = (&proposed.update, &self.terms.supply, self.member.voice);
-        let records = Records::of_team(update, supply);
+        let (update, sources, progress) = (&proposed.update, &self.terms.sources, self.member.progress);
+        let records = Records::of_team(update, sources);
         let made = if let Some(fates) = records.without_patch().filter(|_| !self.terms.again) {
-            voice.step(&format!("an earlier build has refused {}; --again repeats it", update.name()));
+            progress.step(&format!("an earlier build has refused {}; --again repeats it", update.name()));
             Made { fates, ..Made::default() }
         } else {
-            super::images::fetch_programs(update, &self.needs.software, supply, voice)?;
+            super::images::fetch_programs(update, &self.needs.software, sources, progress)?;
             let marks = marks::of(update, self.in_group);
-            let made = Maker { supply, marks, local: &[], is_reviewed: true, voice }.make(update)?;
-            records.remember(update, &made);
+            let made = Maker { sources, marks, local: &[], is_reviewed: true, progress }.make(update)?;
+            records.remember(update, &made, None);
             made
         };
         proposed.fates.clone_from(&made.fates);
-        proposed.update.introduces = introduced(update, &made.raised, supply, voice);
+        proposed.update.introduces = introduced(update, &made.raised, sources, progress);
         require_stageable(&made).inspect_err(|_| self.classify(&proposed.update, &made))?;
         Ok(made)
     }
@@ -240,7 +244,7 @@ impl Round<'_> {
                     return true;
                 }
                 made.deltas.iter().any(|delta| opened.facts.iter().all(|facts| facts.id != delta.facts.id))
-                    && (self.terms.again || made.closes_more_than(&opened.record.fates))
+                    && (self.terms.again || proposed.is_stale || made.closes_more_than(&opened.record.fates))
             })
         };
         *is_due && proposed.earlier.as_ref().is_none_or(is_better)
@@ -286,7 +290,7 @@ impl Round<'_> {
         let Self { member, needs: Needs { software, .. }, terms, .. } = self;
         let bundle = member.bundle((&update, &made), self.in_group, software, terms)?;
         let services: Vec<_> = software.services.iter().map(|view| &view.service).collect();
-        let predicate = rehearse::run((&bundle, &made), &each, &services, &terms.supply, member.voice)?;
+        let predicate = rehearse::run((&bundle, &made), &each, &services, &terms.sources, member.progress)?;
         Ok(Rehearsed { update, made, bundle, predicate })
     }
 
@@ -344,7 +348,7 @@ impl Round<'_> {
         if let Some(earlier) =
             proposed.earlier.take().filter(|_| !self.terms.again && proposed.proposal.bundle().is_none())
         {
-            self.member.voice.note(&proposed.proposal.state());
+            self.member.progress.note(&proposed.proposal.state());
             proposed.fates.clear();
             proposed.keep(earlier, self.fleet);
         } else {

@@ -16,7 +16,7 @@ use super::images::fetch_programs;
 use super::login::Login;
 use super::member::Member;
 use super::propose::{Needs, Proposed, Terms};
-use crate::Voice;
+use crate::Progress;
 use crate::machine::require_root;
 use crate::patches::make::prepare_twin;
 use crate::patches::{failure, reason};
@@ -33,7 +33,7 @@ pub struct Builder<'a> {
     terms: &'a Terms,
     /// Whether libraries get twins too. Those of glibc and gcc take hours.
     all_twins: bool,
-    voice: &'a dyn Voice,
+    progress: &'a dyn Progress,
     search: Scanner,
     /// When it last tried each proposal, twin and system.
     tried: BTreeMap<String, Instant>,
@@ -65,12 +65,12 @@ impl<'a> Builder<'a> {
         directory: &'a Path,
         terms: &'a Terms,
         all_twins: bool,
-        voice: &'a dyn Voice,
+        progress: &'a dyn Progress,
     ) -> Result<Self, Failure> {
         require_root("builder")?;
         Login::read(directory)
             .map_err(|failure| failure.help("`suture init` makes the builder's directory"))?;
-        Ok(Self { directory, terms, all_twins, voice, search: Scanner::default(), tried: BTreeMap::new() })
+        Ok(Self { directory, terms, all_twins, progress, search: Scanner::default(), tried: BTreeMap::new() })
     }
 
     /// Makes a round after each `every`, and when the fleet runs something new. Only a signal ends it.
@@ -94,7 +94,7 @@ impl<'a> Builder<'a> {
             });
             match done {
                 Err(failure) if failure.code == INTERRUPTED => return failure,
-                Err(failure) => self.voice.note(&failure.in_one_line()),
+                Err(failure) => self.progress.note(&failure.in_one_line()),
                 Ok(()) => {}
             }
             std::thread::sleep(LOOK_EVERY.min(every));
@@ -109,25 +109,25 @@ impl<'a> Builder<'a> {
         let key = |proposed: &Proposed, software: &SoftwareView| {
             let Proposed { proposal, update, .. } = proposed;
             let programs =
-                update.targets.iter().filter_map(|target| self.terms.supply.program(target)).count();
+                update.targets.iter().filter_map(|target| self.terms.sources.program(target)).count();
             format!("{} {:?} {} {programs}", proposal.name, update.targets, proposed.is_patchable(software))
         };
         // A registry that has refused is asked again in each round. The proposal reports a failure.
         for own in needs.updates.iter().filter(|own| own.is_due()) {
-            let _ = fetch_programs(&own.update, &needs.software, &self.terms.supply, self.voice);
+            let _ = fetch_programs(&own.update, &needs.software, &self.terms.sources, self.progress);
         }
         needs.updates.retain(|own| own.is_due() && self.is_due(&key(own, &needs.software)));
         member.propose(&mut needs, self.terms)?;
         for own in &needs.updates {
             self.tried.insert(key(own, &needs.software), Instant::now());
-            self.voice.step(&own.proposal.state());
+            self.progress.step(&own.proposal.state());
         }
         for restart in &needs.restarts {
-            self.voice.step(&restart.proposal.state());
+            self.progress.step(&restart.proposal.state());
         }
         for sentence in needs.unchecked.sentences() {
             if self.begins(&sentence) {
-                self.voice.note(&format!("not checked: {sentence}"));
+                self.progress.note(&format!("not checked: {sentence}"));
             }
         }
         let began = Instant::now();
@@ -137,7 +137,7 @@ impl<'a> Builder<'a> {
             for file in service.files.iter().take_while(|_| limit.is_none_or(|limit| began.elapsed() < limit))
             {
                 match self.prepare(service, file) {
-                    Err(failure) if failure.code != INTERRUPTED => self.voice.note(&format!(
+                    Err(failure) if failure.code != INTERRUPTED => self.progress.note(&format!(
                         "{} is not ready for a fix: {}",
                         file.path,
                         reason(&failure)
@@ -150,7 +150,7 @@ impl<'a> Builder<'a> {
     }
 
     fn member(&self) -> Result<Member<'a>, Failure> {
-        Member::connect(Login::read(self.directory)?, self.voice)
+        Member::connect(Login::read(self.directory)?, self.progress)
     }
 
     fn is_due(&self, key: &str) -> bool {
@@ -169,24 +169,24 @@ impl<'a> Builder<'a> {
         else {
             return Ok(());
         };
-        let (supply, is_program, is_jvm) =
-            (&self.terms.supply, service.files.first() == Some(file), service.files.iter().any(is_jar));
+        let (sources, is_program, is_jvm) =
+            (&self.terms.sources, service.files.first() == Some(file), service.files.iter().any(is_jar));
         if !(is_program || self.all_twins)
             || !self.begins(&format!("{} {:?}", file.build, service.unit.as_ref().filter(|_| is_program)))
         {
             return Ok(());
         }
         if !is_jvm || self.all_twins {
-            self.voice.step(&format!("preparing the twin of {}", file.path));
-            prepare_twin(package, &file.path, supply, self.voice)?;
+            self.progress.step(&format!("preparing the twin of {}", file.path));
+            prepare_twin(package, &file.path, sources, self.progress)?;
         }
         let Some(packages) =
             rehearsal::packages(service, |own| own == file && !is_jvm).filter(|_| is_program)
         else {
             return Ok(());
         };
-        self.voice.step(&format!("installing {} for rehearsals", packages[0]));
-        System::with(&packages, supply.sources.as_deref(), &supply.cache)
+        self.progress.step(&format!("installing {} for rehearsals", packages[0]));
+        System::with(&packages, sources.directory.as_deref(), &sources.cache)
             .map(drop)
             .map_err(|error| failure("the packages can't be installed", &error))
     }

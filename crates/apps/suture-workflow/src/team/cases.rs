@@ -57,12 +57,12 @@ impl Member<'_> {
         work: impl FnOnce(CaseId, &Store<'_>, &Judge, &Act) -> Result<(), Failure>,
     ) {
         let (name, directory) = (update.name(), &self.login.directory);
-        let done = Act::within(operation, &|text| self.voice.note(text), |act| {
+        let done = Act::within(operation, &|text| self.progress.note(text), |act| {
             let judge = Judge::new(Some(&directory.join("trust")))?;
             work(name.parse().map_err(Failure::usage)?, &Store::at(&directory.join(CASES)), &judge, act)
         });
         if let Err(failure) = done {
-            self.voice.note(&format!("the case {name} can't be recorded: {}", failure.in_one_line()));
+            self.progress.note(&format!("the case {name} can't be recorded: {}", failure.in_one_line()));
         }
     }
 }

@@ -22,7 +22,7 @@ use super::chart;
 use super::login::{self, Login, OwnKey};
 use super::member::{Member, now};
 use super::people::Newcomer;
-use crate::Voice;
+use crate::Progress;
 use crate::machine::long_way::Suture;
 use crate::machine::{scratch, units, wait, write};
 
@@ -74,7 +74,7 @@ pub struct Founded {
 
 impl Founding<'_> {
     /// All is checked and written to a temporary directory before the machine changes.
-    pub fn run(&self, voice: &dyn Voice) -> Result<Founded, Failure> {
+    pub fn run(&self, progress: &dyn Progress) -> Result<Founded, Failure> {
         let (home, stage) = (login::home()?, scratch()?);
         self.require_room(&home)?;
         let own = login::own_keys(self.key)?
@@ -98,7 +98,7 @@ impl Founding<'_> {
                 .help("each needs a key and a name of their own; see --me and --reviewer NAME=FILE")
         })?;
         let created = self.server(stage.path(), &root)?;
-        self.test_receivers(voice)?;
+        self.test_receivers(progress)?;
         let invitation = Invitation {
             server: created.url.clone(),
             ca: files::read_text(&created.ca, "the CA certificate")?,
@@ -130,19 +130,19 @@ impl Founding<'_> {
             return founded(&Login::write(&home, &invitation, &own)?, install);
         }
         Login::write(&stage.path().join(BUILDER_DIRECTORY), &invitation, &builder)?;
-        voice.step("starting the server");
+        progress.step("starting the server");
         let words: &[_] =
             if self.starts_builder { &[INSTALL_COMMAND, "--builder"] } else { &[INSTALL_COMMAND] };
-        Suture::new(words).by_root(true).run::<serde::de::IgnoredAny>(stage.path(), voice)?;
+        Suture::new(words).by_root(true).run::<serde::de::IgnoredAny>(stage.path(), progress)?;
         let login = Login::write(&home, &invitation, &own)?;
         units::SERVER
             .caveat()
             .into_iter()
             .chain(units::BUILDER.caveat().filter(|_| self.starts_builder))
-            .for_each(|caveat| voice.note(&caveat));
+            .for_each(|caveat| progress.note(&caveat));
         wait(TIMEOUT, || TcpStream::connect(self.listen).map_err(|error| error.to_string()))
             .map_err(|why| units::SERVER.failed(&why))?;
-        let (member, secret) = (Member::with_key(key, login, voice)?, suture_transport::secret());
+        let (member, secret) = (Member::with_key(key, login, progress)?, suture_transport::secret());
         let (pool, expires) = (
             Node { name: BY_HOST.to_owned(), labels: self.labels.clone(), ..Node::default() },
             member.server.expiry(TOKEN_LIFE)?,
@@ -173,9 +173,9 @@ impl Founding<'_> {
     }
 
     /// A signed webhook gets no test, because its receiver can't know the new secret yet.
-    fn test_receivers(&self, voice: &dyn Voice) -> Result<(), Failure> {
+    fn test_receivers(&self, progress: &dyn Progress) -> Result<(), Failure> {
         for (format, url) in self.notify.iter().filter(|(format, _)| format != "standard") {
-            voice.step(&format!("sending a test message to {format}"));
+            progress.step(&format!("sending a test message to {format}"));
             let failed = |why: &dyn std::fmt::Display| {
                 Failure::usage(format!("the test message to {format} was not delivered"))
                     .why(why)

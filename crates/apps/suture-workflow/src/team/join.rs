@@ -17,7 +17,7 @@ use toml::{Table, Value};
 
 use super::login::{self, Login};
 use super::member::Member;
-use crate::Voice;
+use crate::Progress;
 use crate::machine::daemons::{Group, Groups};
 use crate::machine::footprint::{self, CA, Installed, TOKEN, TRUST, TRUST_LINK};
 use crate::machine::units::AGENT;
@@ -72,7 +72,7 @@ pub fn as_person(
     invitation: &Invitation,
     key: Option<&Path>,
     is_dry: bool,
-    voice: &dyn Voice,
+    progress: &dyn Progress,
 ) -> Result<String, Failure> {
     let root = TrustRoot::parse(&invitation.root).ok();
     let known = login::own_keys(key)?
@@ -84,7 +84,7 @@ pub fn as_person(
     })?;
     reach(invitation)?;
     if !is_dry {
-        Member::connect(Login::write(&login::home()?, invitation, &own)?, voice)?;
+        Member::connect(Login::write(&login::home()?, invitation, &own)?, progress)?;
     }
     Ok(name)
 }
@@ -108,10 +108,10 @@ pub fn as_node(
     is_dry: bool,
     ask: Question<'_>,
     announce: &dyn Fn(&[Installed]),
-    voice: &dyn Voice,
+    progress: &dyn Progress,
 ) -> Result<Joined, Failure> {
     require_root("join")?;
-    let (daemons, tables) = recognise(invitation, names, ask, voice)?;
+    let (daemons, tables) = recognise(invitation, names, ask, progress)?;
     daemons::parsed(&tables).map_err(|why| {
         Failure::usage("the agent can't manage all of these daemons")
             .why(&why)
@@ -127,7 +127,7 @@ pub fn as_node(
         announce(&installs);
         return Ok(Joined { node: None, daemons, settings, installs });
     }
-    let _lock = footprint::lock_to_install(voice)?;
+    let _lock = footprint::lock_to_install(progress)?;
     require_unedited()?;
     for directory in [TRUST_LINK, TRUST] {
         login::require_same_trust(
@@ -138,7 +138,7 @@ pub fn as_node(
     }
     reach(invitation)?;
     if crate::fix::has_patches() {
-        voice.note("the patches of `suture fix` are not reviewed, so restarted processes lose them from now on; run `suture fix --undo` when their proposals are ready");
+        progress.note("the patches of `suture fix` are not reviewed, so restarted processes lose them from now on; run `suture fix --undo` when their proposals are ready");
     }
     announce(&installs);
     login::write_trust(Path::new(TRUST), &invitation.root)?;
@@ -150,7 +150,7 @@ pub fn as_node(
     }
     write(Path::new(DEFAULT_SETTINGS), 0o644, &settings)?;
     AGENT.start()?;
-    AGENT.caveat().inspect(|caveat| voice.note(caveat));
+    AGENT.caveat().inspect(|caveat| progress.note(caveat));
     let node = wait(PATIENCE, || {
         let running = suture_node::status(&StateDirectory(DEFAULT_STATE.into()))
             .map_err(|failure| failure.in_one_line())?;
@@ -203,7 +203,7 @@ fn require_unedited() -> Result<(), Failure> {
 }
 
 /// The `consensus` keys of an earlier `join`, and the answer to one question about the other `unknown` daemons.
-fn answers(mut unknown: Vec<String>, ask: Question<'_>, voice: &dyn Voice) -> BTreeMap<String, bool> {
+fn answers(mut unknown: Vec<String>, ask: Question<'_>, progress: &dyn Progress) -> BTreeMap<String, bool> {
     let text = files::read_text(Path::new(DEFAULT_SETTINGS), "the settings").unwrap_or_default();
     let mut answers =
         suture_agent::Settings::parse(&text).map(|earlier| earlier.consensus()).unwrap_or_default();
@@ -213,7 +213,7 @@ fn answers(mut unknown: Vec<String>, ask: Question<'_>, voice: &dyn Voice) -> BT
     }
     match ask(&unknown) {
         Some(members) => answers.extend(unknown.iter().map(|name| (name.clone(), members.contains(name)))),
-        None => voice.note(&format!(
+        None => progress.note(&format!(
             "reviewers will be told that the consensus class of {} is unknown; to state it, set `consensus` to true or false in each [[patch]] of {DEFAULT_SETTINGS}",
             listed(&unknown, 12)
         )),
@@ -226,20 +226,20 @@ fn group_tables(
     daemon: &Daemon,
     groups: Vec<Group>,
     invitation: &Invitation,
-    voice: &dyn Voice,
+    progress: &dyn Progress,
 ) -> Vec<Table> {
     let name = &daemon.name;
     if groups.is_empty() {
         let evidence =
             daemon.libraries.first().map(|library| format!(" (it links {library})")).unwrap_or_default();
-        voice.note(&format!("{name} counts as a member of a consensus group{evidence}, but no preset reaches it; its rollouts need a [[group]] in {DEFAULT_SETTINGS} or in their plan. If it runs alone, set `consensus = false` in its [[patch]]"));
+        progress.note(&format!("{name} counts as a member of a consensus group{evidence}, but no preset reaches it; its rollouts need a [[group]] in {DEFAULT_SETTINGS} or in their plan. If it runs alone, set `consensus = false` in its [[patch]]"));
     }
     let table = |mut group: Group| {
         if let Some(why) = &group.problem {
-            voice.note(&format!("{name} can't be asked about its group, and rollouts wait until its [[group]] in {DEFAULT_SETTINGS} is right: {why}"));
+            progress.note(&format!("{name} can't be asked about its group, and rollouts wait until its [[group]] in {DEFAULT_SETTINGS} is right: {why}"));
         }
         if group.identify(&|preset, identity| invitation.group_name(preset, identity)).is_err() {
-            voice.note(&format!("the group of {name} can't be identified; give it the same `name` on all its nodes in {DEFAULT_SETTINGS}"));
+            progress.note(&format!("the group of {name} can't be identified; give it the same `name` on all its nodes in {DEFAULT_SETTINGS}"));
         }
         group.table
     };
@@ -250,7 +250,7 @@ fn recognise(
     invitation: &Invitation,
     names: &[String],
     ask: Question<'_>,
-    voice: &dyn Voice,
+    progress: &dyn Progress,
 ) -> Result<(Vec<Recognised>, String), Failure> {
     let mut found = daemons::by_name(&processes::all()?);
     found.remove("suture");
@@ -274,7 +274,7 @@ fn recognise(
     };
     let found: Vec<_> = found.into_iter().map(examine).collect();
     let unknown = found.iter().filter(|(groups, _)| groups.role == Role::Unknown);
-    let answers = answers(unknown.map(|(_, daemon)| daemon.name.clone()).collect(), ask, voice);
+    let answers = answers(unknown.map(|(_, daemon)| daemon.name.clone()).collect(), ask, progress);
     let (mut all, mut text, mut signals) = (Vec::new(), String::new(), Vec::new());
     for (Groups { role, found: groups }, daemon) in found {
         let (name, known) = (daemon.name.clone(), signals.len());
@@ -286,12 +286,13 @@ fn recognise(
         }
         if !daemons::fit(&signals) {
             signals.truncate(known);
-            voice.note(&format!("{name} gets no signals, because the node has reached its limit of signals"));
+            progress
+                .note(&format!("{name} gets no signals, because the node has reached its limit of signals"));
         }
         let consensus =
             if role == Role::Unknown { answers.get(&name).copied() } else { Some(role == Role::Member) };
         let groups = if consensus == Some(true) {
-            group_tables(&daemon, groups, invitation, voice)
+            group_tables(&daemon, groups, invitation, progress)
         } else {
             Vec::new()
         };
@@ -317,7 +318,7 @@ fn recognise(
         });
     }
     for name in apart {
-        voice.note(&format!("{name} runs in containers, so each is an instance, whose check and [[group]] the agent finds itself"));
+        progress.note(&format!("{name} runs in containers, so each is an instance, whose check and [[group]] the agent finds itself"));
         text += &instance_tables(&name);
         all.push(Recognised { name, check: None, signals: Vec::new(), groups: Vec::new(), consensus: None });
     }

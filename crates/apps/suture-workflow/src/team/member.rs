@@ -13,7 +13,7 @@ use suture_transport::OperatorClient;
 use suture_trust::{Digest, Envelope, IN_TOTO, Kind, Role, Statement, Subject};
 
 use super::login::Login;
-use crate::Voice;
+use crate::Progress;
 use crate::connection::{Connection, Proof};
 
 /// A person, or the builder.
@@ -27,7 +27,7 @@ pub struct Member<'v> {
     /// Their own copy of the trust root and the rules.
     pub(super) authority: Authority,
     pub(super) amendments: Vec<Act>,
-    pub(super) voice: &'v dyn Voice,
+    pub(super) progress: &'v dyn Progress,
     key: Rc<BoxedSigner>,
 }
 
@@ -38,13 +38,17 @@ pub(super) fn now() -> Timestamp {
 
 impl<'v> Member<'v> {
     /// Connects, and brings the copy of the trust root up to date.
-    pub fn connect(login: Login, voice: &'v dyn Voice) -> Result<Self, Failure> {
-        Self::with_key(login.signer()?, login, voice)
+    pub fn connect(login: Login, progress: &'v dyn Progress) -> Result<Self, Failure> {
+        Self::with_key(login.signer()?, login, progress)
     }
 
-    pub(super) fn with_key(key: BoxedSigner, login: Login, voice: &'v dyn Voice) -> Result<Self, Failure> {
+    pub(super) fn with_key(
+        key: BoxedSigner,
+        login: Login,
+        progress: &'v dyn Progress,
+    ) -> Result<Self, Failure> {
         let key = Rc::new(key);
-        let server = Connection::new(&login.server, &login.ca(), || Ok(Proof::Key(key.clone())), voice)?;
+        let server = Connection::new(&login.server, &login.ca(), || Ok(Proof::Key(key.clone())), progress)?;
         let acts = server.ask(OperatorClient::amendments)?;
         amendments::follow(&login.trust(), server.fleet(), &acts)?;
         let authority = trust_dir::read(&login.trust())?;
@@ -52,7 +56,7 @@ impl<'v> Member<'v> {
             Failure::refused("your key is not in the trust root")
                 .help("two colleagues add it with `suture people add`")
         })?;
-        Ok(Self { name: owner.name.clone(), login, server, authority, amendments: acts, voice, key })
+        Ok(Self { name: owner.name.clone(), login, server, authority, amendments: acts, progress, key })
     }
 
     /// One line of the statements about a bundle. `role` is for the kinds whose predicate names one.

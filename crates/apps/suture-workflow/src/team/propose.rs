@@ -9,7 +9,7 @@ use suture_fleet_api::act::Command;
 use suture_fleet_api::exposure::ExposureView;
 use suture_fleet_api::proposal::{Proposal, ProposalSummary, Readiness};
 use suture_fleet_api::scan::{Scan, ScanVerdict};
-use suture_fleet_api::software::{Ecosystem, Gap, LoadedFile, Service, SoftwareView};
+use suture_fleet_api::software::{Gap, Service, SoftwareView};
 use suture_fleet_api::view::{FleetView, NodeState, RolloutState};
 use suture_host::Failure;
 use suture_patch::Class;
@@ -18,7 +18,7 @@ use suture_proposal::advisories::Advisories;
 use suture_proposal::bundle::{Made, Opened};
 use suture_proposal::plan::{Nodes, Plan};
 use suture_proposal::restart::Rebuild;
-use suture_proposal::update::{FixStatus, FixStatuses, Update, ported};
+use suture_proposal::update::{FixStatus, FixStatuses, Update};
 use suture_text::page::listed;
 use suture_transport::OperatorClient;
 use suture_trust::{Digest, Kind, Role};
@@ -26,7 +26,7 @@ use suture_trust::{Digest, Kind, Role};
 use super::images::fetch_checkouts;
 use super::member::Member;
 use crate::machine::wait;
-use crate::patches::Supply;
+use crate::patches::Sources;
 use crate::patches::records::Records;
 use crate::prerequisites::MissingTools;
 use crate::scan::report::Unchecked;
@@ -41,7 +41,7 @@ pub(super) const IDS_MAX: usize = 400;
 #[derive(Debug, Clone)]
 pub struct Terms {
     /// Where updates come from.
-    pub supply: Supply,
+    pub sources: Sources,
     /// How long each stage of the default plan is watched.
     pub soak: Duration,
     /// The text of another plan.
@@ -103,6 +103,9 @@ pub struct Proposed {
     /// The proposal that has a patch for it already. That one stays unless the new build is better.
     #[serde(skip)]
     pub(super) earlier: Option<Proposal>,
+    /// Whether that patch is stale, so that any other result is better.
+    #[serde(skip)]
+    pub(super) is_stale: bool,
 }
 
 /// The proposal of an update before its builds.
@@ -161,8 +164,8 @@ fn merged(mut all: Vec<Proposed>) -> Vec<Proposed> {
 impl Proposed {
     pub(super) fn new(proposal: Proposal, update: Update, fleet: &FleetView) -> Self {
         let rollout = rollout(fleet, &proposal.name);
-        let (fates, missing_tools, told, earlier) = Default::default();
-        Self { proposal, rollout, update, fates, missing_tools, told, earlier }
+        let (fates, missing_tools, told, earlier, is_stale) = Default::default();
+        Self { proposal, rollout, update, fates, missing_tools, told, earlier, is_stale }
     }
 
     /// Whether it has yet to be built.
@@ -174,7 +177,7 @@ impl Proposed {
     pub fn leaves_open(&self) -> bool {
         let Proposal { closed, vulnerabilities, .. } = &self.proposal;
         self.is_due()
-            || self.fates.values().any(|fate| matches!(fate, FixStatus::Open(_)))
+            || self.fates.values().any(|status| matches!(status, FixStatus::Open(_)))
             || !self.update.introduces.is_empty()
             || self.proposal.bundle().is_some() && !vulnerabilities.is_subset(closed)
     }
@@ -211,7 +214,7 @@ impl Proposed {
     }
 
     /// A build or a vulnerability that an earlier patch of the update doesn't have takes a new proposal.
-    fn of(update: Update, fleet: &FleetView, terms: &Terms) -> Self {
+    fn of(update: Update, fleet: &FleetView, scan: &Scan, terms: &Terms) -> Self {
         let mut proposed = Self::draft(update, fleet);
         let (new, update) = (&proposed.proposal, &proposed.update);
         let covers = |known: &&Proposal| {
@@ -225,18 +228,21 @@ impl Proposed {
         };
         if let Some(known) = fleet.proposals.iter().map(|known| &known.proposal).find(covers) {
             let stands = standing(fleet).any(|other| other.name == known.name);
+            let records = Records::of_team(update, &terms.sources);
+            proposed.is_stale = known.bundle().is_some_and(|bundle| scan.stale.contains_key(bundle));
             if terms.again {
                 let has_started =
                     rollout(fleet, &known.name).is_some_and(|state| state != RolloutState::Planned);
                 proposed.earlier = (stands && has_started).then(|| known.clone());
-            } else if stands && Records::of_team(update, &terms.supply).is_outdated() {
+            } else if stands && (records.is_outdated() || proposed.is_stale && records.conclusive().is_none())
+            {
                 proposed.earlier = Some(known.clone());
             } else {
                 proposed.keep(known.clone(), fleet);
             }
         }
         if proposed.is_due() {
-            proposed.missing_tools = MissingTools::to_propose(&proposed.update, &terms.supply);
+            proposed.missing_tools = MissingTools::to_propose(&proposed.update, &terms.sources);
         }
         proposed
     }
@@ -274,11 +280,16 @@ impl Member<'_> {
         let all: Vec<&Service> = software.services.iter().map(|own| &own.service).collect();
         let named: Vec<_> =
             all.iter().copied().filter(|service| word.is_some_and(|word| service.is_called(word))).collect();
-        fetch_checkouts(if named.is_empty() { &all } else { &named }, &software, &terms.supply, self.voice);
-        let Scanned { scan, mut updates, advisories, rebuilds, versions } =
-            scanner.scan(&all, &terms.supply, Data::Refreshed, self.voice);
+        fetch_checkouts(
+            if named.is_empty() { &all } else { &named },
+            &software,
+            &terms.sources,
+            self.progress,
+        );
+        let Scanned { mut scan, mut updates, advisories, rebuilds, versions } =
+            scanner.scan(&all, &terms.sources, Data::Refreshed, self.progress);
         for found in &versions {
-            self.voice.step(&found.to_string());
+            self.progress.step(&found.to_string());
         }
         let mut unchecked =
             Unchecked::of(&scan, if named.is_empty() { &all } else { &named }.iter().copied());
@@ -301,6 +312,7 @@ impl Member<'_> {
                 }
             }
         }
+        scan.stale = self.stale_patches(&updates, &fleet, &terms.sources);
         let offered = updates.clone();
         updates.retain(|update| {
             word.is_none_or(|word| update.is_called(word) || named.iter().any(|own| update.concerns(own)))
@@ -321,7 +333,7 @@ impl Member<'_> {
                 .with_code("not-found")
                 .help(help));
         }
-        let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, terms));
+        let updates = updates.into_iter().map(|update| Proposed::of(update, &fleet, &scan, terms));
         let updates = merged(updates.collect());
         let named = named.into_iter().map(suture_proposal::restart::daemon).collect();
         Ok(Needs {
@@ -342,7 +354,7 @@ impl Member<'_> {
     /// Sends the scan first, so that the server knows all vulnerabilities during the builds.
     pub fn propose(&self, needs: &mut Needs, terms: &Terms) -> Result<(), Failure> {
         let mut scanned = BTreeSet::new();
-        self.send_scan(needs, Vec::new(), &mut scanned, &terms.supply)?;
+        self.send_scan(needs, Vec::new(), &mut scanned, &terms.sources)?;
         for proposed in &mut needs.updates {
             if proposed.is_due() && !proposed.is_patchable(&needs.software) {
                 let why = "no node's settings cover the daemon; run `suture join` on its nodes again";
@@ -352,7 +364,11 @@ impl Member<'_> {
         }
         self.propose_due(needs, terms)?;
         let restarted = self.propose_restarts(needs, terms)?;
-        self.send_scan(needs, restarted, &mut scanned, &terms.supply)?;
+        if !needs.scan.stale.is_empty() {
+            let fleet = self.server.ask(OperatorClient::fleet)?;
+            needs.scan.stale = self.stale_patches(&needs.offered, &fleet, &terms.sources);
+        }
+        self.send_scan(needs, restarted, &mut scanned, &terms.sources)?;
         needs.exposure = Some(self.server.ask(|client, login| client.exposure(login, None))?);
         Ok(())
     }
@@ -364,54 +380,11 @@ impl Member<'_> {
             .map_err(|why| Failure::refused(format!("the bundle of {name} can't be used")).why(&why))
     }
 
-    /// Sends the scan, with the files as nodes will report them after each rollout, so that none leaves anything unchecked.
-    /// `scanned` has the bundles whose files the scan has already.
-    fn send_scan(
-        &self,
-        needs: &mut Needs,
-        restarted: Vec<LoadedFile>,
-        scanned: &mut BTreeSet<String>,
-        supply: &Supply,
-    ) -> Result<(), Failure> {
-        let fleet = self.server.ask(OperatorClient::fleet)?;
-        let mut services = vec![Service { files: restarted, ..Service::default() }];
-        let running = || needs.software.services.iter().map(|view| &view.service);
-        for proposal in standing(&fleet) {
-            let is_complete = rollout(&fleet, &proposal.name) == Some(RolloutState::Completed);
-            let will_change = |file: &LoadedFile| {
-                proposal.builds.contains(&file.build)
-                    && file.components.iter().any(|component| component.ecosystem != Ecosystem::Debian)
-                    && (!is_complete || file.raised.is_empty() && file.ported.is_empty())
-            };
-            let is_needed = running().flat_map(|service| &service.files).any(will_change);
-            if is_needed && scanned.insert(proposal.bundle().unwrap_or_default().to_owned()) {
-                match self.opened(&proposal.name) {
-                    Ok(opened) => services.extend(running().map(|service| Service {
-                        files: service.files.iter().filter_map(|file| patched(file, &opened)).collect(),
-                        release: service.release.clone(),
-                        ..Service::default()
-                    })),
-                    Err(failure) => self.voice.note(&failure.in_one_line()),
-                }
-            }
-        }
-        services.push(Service { files: self.awaited_files(&fleet, scanned), ..Service::default() });
-        services.retain(|service| !service.files.is_empty());
-        if !services.is_empty() {
-            let services: Vec<_> = services.iter().collect();
-            let more = Scanner::default().scan(&services, supply, Data::Cached, self.voice).scan;
-            needs.scan.files.extend(more.files);
-            needs.scan.vulnerabilities.extend(more.vulnerabilities);
-            needs.scan.gaps.extend(more.gaps);
-        }
-        self.server.ask(|client, login| client.upload_scan(login, &needs.scan)).map(drop)
-    }
-
     pub(super) fn tell(&self, own: &mut Proposed) -> Result<(), Failure> {
         if own.told.as_ref() != Some(&own.proposal) {
             match self.server.act(Command::Propose(Box::new(own.proposal.clone())), "") {
                 // Another author was quicker.
-                Err(failure) if failure.code == "conflict" => self.voice.note(&failure.what),
+                Err(failure) if failure.code == "conflict" => self.progress.note(&failure.what),
                 told => drop(told?),
             }
             own.told = Some(own.proposal.clone());
@@ -440,7 +413,7 @@ impl Member<'_> {
             unrecognised,
             plan: Some(&plan),
         };
-        made.bundle(update, &terms.supply.accepted, authorship)
+        made.bundle(update, &terms.sources.accepted, authorship)
             .map_err(|why| Failure::unexpected("no bundle can be made").why(&why))
     }
 
@@ -459,17 +432,6 @@ impl Member<'_> {
         self.server.ask(|client, login| client.upload_statements(login, &digest, statements.as_bytes()))?;
         Ok(Readiness::Ready(digest))
     }
-}
-
-/// A file as a node reports it with this patch, if the patch changes that report.
-fn patched(file: &LoadedFile, Opened { record, facts, .. }: &Opened) -> Option<LoadedFile> {
-    facts.iter().find(|facts| facts.old_build_id == file.build)?;
-    let raised = record.raised_in(&file.build).iter();
-    let raised =
-        raised.filter(|raised| raised.ecosystem != Ecosystem::Debian && !file.components.contains(raised));
-    let raised = Vec::from_iter(raised.cloned().collect::<BTreeSet<_>>());
-    let ported = ported(&file.build, [(&record.update, &record.fates)].into_iter());
-    (!raised.is_empty() || !ported.is_empty()).then(|| LoadedFile { raised, ported, ..file.clone() })
 }
 
 /// Refuses a change of code that is marked as deciding what a group agrees on. No assumption covers that.

@@ -22,7 +22,7 @@ use super::member::Member;
 use super::propose::{IDS_MAX, Needs, Proposed, Terms, rollout};
 use crate::patches::make::Maker;
 use crate::patches::{reason, rehearse};
-use crate::updates::Remade;
+use crate::updates::{Remade, look_ahead};
 
 /// The proposals of live patches for a service, the newest first.
 fn live<'f>(fleet: &'f FleetView, service: &Service) -> Vec<&'f Proposal> {
@@ -55,7 +55,8 @@ fn planners<'n>(
             rebuilds: &needs.rebuilds,
             open,
             patched: patched.clone(),
-            leaves_line: terms.supply.new_releases,
+            leaves_line: terms.sources.new_releases,
+            newest: [].into(),
         }
     };
     let is_asked = |id: &String| needs.updates.iter().any(|proposed| proposed.update.holes.contains_key(id));
@@ -82,7 +83,8 @@ impl Member<'_> {
             covered.filter(|service| needs.named.is_empty() || needs.named.contains(&daemon(service)))
         {
             let live = live(&fleet, service);
-            for planner in planners(needs, service, &live, terms) {
+            for mut planner in planners(needs, service, &live, terms) {
+                look_ahead(&mut planner);
                 let (update, _) = planner.plan(&Constraints::default());
                 if update.targets.is_empty()
                     || restarts.iter().any(|other| other.proposal.subject == update.subject)
@@ -121,7 +123,7 @@ impl Member<'_> {
                     .and_then(|[bundle, _]| new_files(name, &bundle))
                 {
                     Ok(new) => files.extend(new),
-                    Err(failure) => self.voice.note(&failure.in_one_line()),
+                    Err(failure) => self.progress.note(&failure.in_one_line()),
                 }
             }
         }
@@ -136,9 +138,14 @@ impl Member<'_> {
         software: &SoftwareView,
         terms: &Terms,
     ) -> Result<Vec<LoadedFile>, Failure> {
-        let (supply, voice) = (&terms.supply, self.voice);
-        let maker =
-            Maker { supply, marks: marks::of(&own.update, in_group), local: &[], is_reviewed: true, voice };
+        let (sources, progress) = (&terms.sources, self.progress);
+        let maker = Maker {
+            sources,
+            marks: marks::of(&own.update, in_group),
+            local: &[],
+            is_reviewed: true,
+            progress,
+        };
         let Remade { update, made, files, .. } = maker.restart(planner)?;
         if let Some(FixStatus::Open(why)) = made.fates.values().max().filter(|_| made.deltas.is_empty()) {
             return Err(Failure::usage(why));
@@ -146,7 +153,7 @@ impl Member<'_> {
         // The next scan looks for the subject of the first plan.
         let update = Update { subject: own.proposal.subject.clone(), ..update };
         let bundle = self.bundle((&update, &made), in_group, software, terms)?;
-        let (summary, predicate) = rehearse::restart(&bundle, &update, planner.service, supply, voice)?;
+        let (summary, predicate) = rehearse::restart(&bundle, &update, planner.service, sources, progress)?;
         summary.failure().map_or(Ok(()), |why| Err(Failure::refused(why)))?;
         let closed: BTreeSet<_> = made
             .fates

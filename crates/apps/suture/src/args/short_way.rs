@@ -80,6 +80,10 @@ pub(crate) struct SearchArgs {
     #[arg(long, hide_short_help = true)]
     pub(crate) own_recipes_only: bool,
 
+    /// Take a backport for this vulnerability even if neither its code nor a test shows that it has the whole fix; can be repeated
+    #[arg(long, value_name = "ID", hide_short_help = true)]
+    pub(crate) unconfirmed: Vec<String>,
+
     /// Accept this difference between the shipped program and its twin, which is a new build of its source; can be repeated
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     pub(crate) accept: Vec<String>,

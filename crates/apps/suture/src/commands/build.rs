@@ -10,7 +10,7 @@ use suture_host::{Failure, files};
 
 use super::comparison;
 use crate::args::BuildArgs;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
 
@@ -81,7 +81,7 @@ struct Terminal<'a> {
     keep: Option<&'a Path>,
     fix: Option<&'a Output>,
     kept: Option<Kept>,
-    progress: Option<Progress>,
+    progress: Option<Spinner>,
 }
 
 impl<'a> Terminal<'a> {
@@ -92,11 +92,11 @@ impl<'a> Terminal<'a> {
 
 impl Observer for Terminal<'_> {
     fn step(&mut self, what: &str) {
-        self.progress = Some(Progress::step(what));
+        self.progress = Some(Spinner::step(what));
     }
 
     fn comparing(&mut self) {
-        self.progress = Some(Progress::start(comparison::COMPARING));
+        self.progress = Some(Spinner::start(comparison::COMPARING));
     }
 
     fn artifact(&mut self, file: &Path) -> Result<(), Failure> {

@@ -6,7 +6,7 @@ use suture_host::files;
 
 use super::comparison;
 use crate::args::DiffArgs;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 pub(super) fn run(args: &DiffArgs, console: &Console) -> Result<Exit, Failure> {
@@ -19,7 +19,7 @@ pub(super) fn run(args: &DiffArgs, console: &Console) -> Result<Exit, Failure> {
     let new = files::read_build(&args.new, "the new build")?;
     let old = BuildFile { path: &args.old, content: &old };
     let new = BuildFile { path: &args.new, content: &new };
-    let progress = Progress::start(comparison::COMPARING);
+    let progress = Spinner::start(comparison::COMPARING);
     let compared = Compared::of(&old, &new, &args.comparison.settings(), None)?;
     drop(progress);
     comparison::answer(&compared, output.as_ref(), console)

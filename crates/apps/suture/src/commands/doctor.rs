@@ -9,7 +9,7 @@ use suture_host::{Failure, files, processes};
 use suture_text::page::{Look, Page, Tone, grouped, listed};
 
 use crate::args::DoctorArgs;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
 
@@ -21,7 +21,7 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         Some(target) => target,
         None => &PathBuf::from(processes::of_one_program(&args.processes.selection())?.to_string()),
     };
-    let progress = Progress::start("looking at each function");
+    let progress = Spinner::start("looking at each function");
     let document = examine(named)?;
     drop(progress);
     console.answer(&document, |look| text(&document, look))?;

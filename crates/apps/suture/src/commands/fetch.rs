@@ -16,7 +16,7 @@ use suture_keys::{Passphrase, PassphraseSource};
 use suture_text::page::Look;
 
 use crate::args::channel::FetchArgs;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 pub(super) fn run(args: &FetchArgs, act: &Act, console: &Console) -> Result<Exit, Failure> {
@@ -37,7 +37,7 @@ pub(super) fn run(args: &FetchArgs, act: &Act, console: &Console) -> Result<Exit
         now: Timestamp::now(),
         limits: Limits::default(),
     };
-    let progress = Progress::start("fetching");
+    let progress = Spinner::start("fetching");
     let delivery = suture_channel::fetch(&request).map_err(|error| not_fetched(args, &error))?;
     drop(progress);
     act.on_each(delivery.files.iter().map(delivered));

@@ -10,7 +10,7 @@ use suture_host::engine::live::patch_name::PatchName;
 
 use super::outcomes;
 use crate::args::{StopArgs, TargetArgs};
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 /// Runs the operation on every selected process, and prints a row for each.
@@ -25,7 +25,7 @@ pub(super) fn run(
     let request = request.into();
     let targets = if target.all { Targets::All } else { Targets::Chosen(target.processes.selection()) };
     let stop = StopOptions { deadline: stop.deadline, stop_all: stop.stop_all };
-    let progress = Progress::start("waiting for a moment in which no thread is in the way");
+    let progress = Spinner::start("waiting for a moment in which no thread is in the way");
     let operated = operate(request, patch, &targets, stop, act);
     drop(progress);
     let operated = operated?;

@@ -10,7 +10,7 @@ use suture_host::{Failure, processes};
 use suture_process::TargetProcess;
 use suture_text::page::{Column, Look, Page, Tone};
 use suture_workflow::fix;
-use suture_workflow::patches::Supply;
+use suture_workflow::patches::Sources;
 use suture_workflow::scan::report::Report;
 
 use super::short_way::{advisories, verdicts};
@@ -71,15 +71,15 @@ pub(super) fn run(args: &PsArgs, console: &Console) -> Result<Exit, Failure> {
 }
 
 fn judge(processes: &mut [Process], args: &PsArgs, console: &Console) -> Result<Report, Failure> {
-    let supply = Supply {
+    let sources = Sources {
         advisories: advisories(args.advisories.as_deref())?,
-        cache: Supply::CACHE.into(),
-        ..Supply::default()
+        cache: Sources::CACHE.into(),
+        ..Sources::default()
     };
     let fixes = fixes::read(&args.bundles, &fix::bundle_directories(), Some(&args.place.cases))?;
     outdated::mark(processes, &fixes)?;
     let pids: Vec<_> = processes.iter().map(|process| process.pid).collect();
-    Ok(fix::verdicts(&pids, &fixes, &supply, console))
+    Ok(fix::verdicts(&pids, &fixes, &sources, console))
 }
 
 fn text(Document { processes, report, .. }: &Document, look: &Look) -> String {

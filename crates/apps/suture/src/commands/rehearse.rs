@@ -19,7 +19,7 @@ use suture_text::page::{INDENT, Look, Page, Tone, clean, listed};
 use suture_trust::{Digest, KeyId, Kind, Statement, Subject};
 
 use crate::args::RehearseArgs;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 const SETTINGS: &str = "the rehearsal file";
@@ -136,7 +136,7 @@ fn rehearse(
         named.into_iter().flatten().map(PathBuf::from).chain(args.signer.key.clone()).collect();
     let directory = args.settings.parent().unwrap_or(Path::new(""));
     let install = || {
-        let _progress = Progress::step("installing the service in a system of its own");
+        let _progress = Spinner::step("installing the service in a system of its own");
         System::with(&settings.packages, args.sources.as_deref(), &files::cache(args.cache.as_deref())?)
             .map_err(|error| Failure {
                 what: "the packages can't be installed".to_owned(),
@@ -157,7 +157,7 @@ fn rehearse(
         system,
     };
     let progress = Cell::new(None);
-    suture_rehearsal::rehearse(&setup, &|what| progress.set(Some(Progress::step(what))))
+    suture_rehearsal::rehearse(&setup, &|what| progress.set(Some(Spinner::step(what))))
 }
 
 fn statement(args: &RehearseArgs, document: &Document, settings: Digest) -> Result<Statement, Failure> {

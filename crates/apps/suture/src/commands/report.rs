@@ -15,7 +15,7 @@ use super::audit::verify;
 use super::connection::{Connection, document};
 use crate::args::audit::LogTrustArgs;
 use crate::args::report::{ReportArgs, ReportFormat};
-use crate::console::{Console, Progress, in_one_line};
+use crate::console::{Console, Spinner, in_one_line};
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
 
@@ -64,7 +64,7 @@ fn read(args: &ReportArgs, console: &Console) -> Result<Report, Failure> {
             Connection::new(&args.connection, console)?.ask(OperatorClient::export)?,
         ),
     };
-    let _progress = Progress::start("reading every entry");
+    let _progress = Spinner::start("reading every entry");
     if let Some(policy) = &policy {
         suture_host::audit::verification::require_signed(source, &bytes, policy)?;
     }

@@ -7,7 +7,7 @@ use suture_host::{Failure, signer};
 use suture_text::page::{Cell, Column, INDENT, Look, Page, Tone, clean, listed};
 
 use crate::args::ReproduceArgs;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 /// Most functions and objects that are named.
@@ -33,8 +33,8 @@ pub(super) fn run(args: &ReproduceArgs, act: &Act, console: &Console) -> Result<
             Step::Running(command) => {
                 console.note(&format!("running `{command}` twice, as the dossier says"));
             }
-            Step::Building(stage) => progress = Some(Progress::step(&stage.to_string())),
-            Step::Comparing => progress = Some(Progress::start("comparing the two builds")),
+            Step::Building(stage) => progress = Some(Spinner::step(&stage.to_string())),
+            Step::Comparing => progress = Some(Spinner::start("comparing the two builds")),
         }
     })?;
     drop(progress);

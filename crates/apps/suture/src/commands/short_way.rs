@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use suture_host::Failure;
 use suture_text::page::{INDENT, Page, Tone};
 use suture_workflow::footprint::Installed;
-use suture_workflow::patches::{AdvisoryOrigin, Supply};
+use suture_workflow::patches::{AdvisoryOrigin, Sources};
 
 use crate::args::short_way::{PlacesArgs, SearchArgs};
 use crate::console::Console;
@@ -31,12 +31,12 @@ fn directory(path: &Path) -> Result<PathBuf, Failure> {
     })
 }
 
-fn places(args: &PlacesArgs) -> Result<Supply, Failure> {
+fn places(args: &PlacesArgs) -> Result<Sources, Failure> {
     let sources =
-        args.sources.as_deref().map(directory).transpose()?.or(directory(Path::new(Supply::SOURCES)).ok());
+        args.sources.as_deref().map(directory).transpose()?.or(directory(Path::new(Sources::SOURCES)).ok());
     let cache = std::path::absolute(&args.cache)
         .map_err(|error| Failure::usage("--cache names no directory").why(&error))?;
-    Ok(Supply { sources, archives: args.archives.clone(), cache, ..Supply::default() })
+    Ok(Sources { directory: sources, archives: args.archives.clone(), cache, ..Sources::default() })
 }
 
 pub(super) fn advisories(named: Option<&Path>) -> Result<AdvisoryOrigin, Failure> {
@@ -47,13 +47,14 @@ pub(super) fn advisories(named: Option<&Path>) -> Result<AdvisoryOrigin, Failure
     }
 }
 
-fn supply(args: &SearchArgs) -> Result<Supply, Failure> {
+fn sources(args: &SearchArgs) -> Result<Sources, Failure> {
     let advisories = advisories(args.advisories.as_deref())?;
-    Ok(Supply {
+    Ok(Sources {
         advisories,
         accepted: args.accept.clone(),
         new_releases: args.new_releases,
         own_recipes_only: args.own_recipes_only,
+        unconfirmed: args.unconfirmed.clone(),
         ..places(&args.places)?
     })
 }

@@ -10,7 +10,7 @@ use suture_text::page::{INDENT, Look, Page, Tone, counted, grouped};
 
 use super::connection::document;
 use crate::args::sim::{SimArgs, SimCommand};
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 pub(super) fn run(args: &SimArgs, console: &Console) -> Result<Exit, Failure> {
@@ -30,7 +30,7 @@ fn violation(violation: &Violation) -> Value {
 }
 
 fn one(args: &SimArgs, console: &Console) -> Result<Exit, Failure> {
-    let progress = Progress::start("simulating");
+    let progress = Spinner::start("simulating");
     let mut scenario = Scenario::generate(args.seed, nodes(args));
     let mut run = if args.explain { scenario.explain() } else { scenario.run() };
     if let Some(smallest) = run.violation().and_then(|_| scenario.shrink()) {
@@ -92,7 +92,7 @@ fn sweep(args: &SimArgs, count: u64, console: &Console) -> Result<Exit, Failure>
     let last = args.seed.checked_add(count).ok_or_else(|| {
         Failure::usage("the seeds go beyond the largest number").help("give a smaller --seed or --seeds")
     })?;
-    let progress = Progress::start(&format!("simulating {} seeds", grouped(count)));
+    let progress = Spinner::start(&format!("simulating {} seeds", grouped(count)));
     let sweep = Sweep::of(args.seed..last, nodes(args));
     drop(progress);
     let failures =

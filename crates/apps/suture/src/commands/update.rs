@@ -7,7 +7,7 @@ use suture_host::{Failure, comparison};
 use suture_text::page::{Column, Page, Tone, grouped};
 
 use crate::args::DiffArgs;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
 
@@ -26,7 +26,7 @@ pub(super) fn make(args: &DiffArgs, console: &Console) -> Result<Exit, Failure> 
         .map(|path| Output::new(path, Kind::Update, [args.old.as_path(), &args.new]))
         .transpose()?;
     let (marks, _) = comparison::own_marks(args.comparison.critical.as_deref())?;
-    let progress = Progress::start("reading the two versions");
+    let progress = Spinner::start("reading the two versions");
     let (update, file) = suture_builder::update::pack(&args.old, &args.new, marks.none().map(str::to_owned))
         .map_err(|why| {
             Failure::usage("no full update can be made of these files")

@@ -48,6 +48,7 @@ scenarios! {
     fix_go_parts
     fix_go_recipes
     fix_go_tests
+    fix_go_unconfirmed
     fix_jar_one_by_one
     fix_jar_dependency
     fix_one_daemon
@@ -71,6 +72,7 @@ scenarios! {
     team_exposure
     team_go_checkout
     team_go_consensus
+    team_go_corrected
     team_go_parts
     team_jars
     team_proposal

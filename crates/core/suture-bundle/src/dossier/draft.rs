@@ -234,6 +234,7 @@ fn origin(origin: &Origin, or_open: &dyn Fn(&str, &str) -> Value) -> String {
     for (key, list) in [
         ("closes", &origin.closes),
         ("leaves_open", &origin.leaves_open),
+        ("unconfirmed", &origin.unconfirmed),
         ("flags", &origin.flags),
         ("choices", &origin.choices),
         ("tools", &origin.tools),

@@ -63,6 +63,11 @@ impl Answers {
             .collect()
     }
 
+    /// The vulnerabilities whose backport is unconfirmed.
+    pub fn unconfirmed(&self) -> BTreeSet<String> {
+        self.delta.iter().flat_map(|stated| stated.origin.unconfirmed.clone()).collect()
+    }
+
     /// How the fix gets into a service. An update says by its answers whether it can be taken back.
     pub fn method(&self) -> Method {
         let is_some = |answer: &String| !["", "none"].contains(&answer.trim().to_ascii_lowercase().as_str());

@@ -73,6 +73,9 @@ pub struct Origin {
     /// Those that need a restart.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub leaves_open: Vec<String>,
+    /// The vulnerabilities whose backport neither its code nor a test shows to have the whole fix.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<String>,
     /// SHA-256 of the build without the fix.
     pub old_sha256: String,
     /// SHA-256 of the build with it.

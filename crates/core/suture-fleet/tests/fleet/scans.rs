@@ -199,6 +199,20 @@ fn a_patch_closes_only_what_was_built_and_only_where_it_runs() {
 }
 
 #[test]
+fn an_unconfirmed_port_is_counted_and_a_stale_one_closes_nothing() {
+    let scan = scan_of(&["old"], &["CVE-1", "CVE-2"].map(|id| (id, "", fixable())));
+    let mut world = scanned(&[]);
+    upload(&mut world, scan.clone());
+    add_bundle(&mut world, "f=1 CVE-1 CVE-2 unconfirmed=CVE-2");
+    world.act("operator", proposal(Readiness::Ready("fix".into()), ["old", "", "CVE-1 CVE-2", ""])).unwrap();
+    world.report("a", patched).unwrap();
+    assert_eq!(["CVE-1", "CVE-2"].map(|id| one(&world, id).unconfirmed), [None, Some(1)]);
+    upload(&mut world, Scan { stale: [("fix".into(), ["CVE-1".into()].into())].into(), ..scan });
+    assert_eq!(["CVE-1", "CVE-2"].map(|id| counts(&world, id)), [[2, 0, 0, 0], [1, 0, 1, 0]]);
+    assert!(one(&world, "CVE-1").next.contains("`suture propose CVE-1`"));
+}
+
+#[test]
 fn a_proposal_says_nothing_about_a_build_to_which_an_advisory_was_extended_later() {
     let mut world = scanned(&["CVE-1", "CVE-2", "CVE-3"].map(|id| (id, "", fixable())));
     add_bundle(&mut world, "f=1 CVE-1 CVE-2");

@@ -1,6 +1,6 @@
 //! Checks that new code can use the values, the types and the itabs that the process has.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
 use suture_delta::refusal::{Refusal, RefusalCode};
@@ -21,6 +21,7 @@ pub(super) struct Types<'d> {
     pub(super) refusals: Vec<Refusal>,
     pub(super) notes: Vec<String>,
     pub(super) revived: Vec<Revived<'d>>,
+    pub(super) with_other_fields: BTreeSet<String>,
 }
 
 /// A method that the linker has left out of an old type, and that new code may call.
@@ -33,7 +34,7 @@ pub(crate) struct Revived<'d> {
 
 pub(super) fn compare<'d>(pairs: &Pairs<'_, 'd>, options: &Options) -> Types<'d> {
     let (old, new) = (pairs.old, pairs.new);
-    let mut found = Types { refusals: layouts(old, new), ..Types::default() };
+    let mut found = layouts(old, new);
     // Each type that holds a changed one has changed too.
     let is_explained = !found.refusals.is_empty();
     let required = [required(old), required(new)];
@@ -95,11 +96,12 @@ fn changed(name: &str, what: &str) -> Refusal {
 }
 
 /// The innermost types whose layouts differ. Debug information also has those without a descriptor.
-fn layouts(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
+fn layouts<'d>(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Types<'d> {
     let pair = |(name, after)| {
         Some((name, (old.facts.layouts.get(name)?, after))).filter(|(_, (before, _))| *before != after)
     };
     let all: BTreeMap<&String, (&Layout, &Layout)> = new.facts.layouts.iter().filter_map(pair).collect();
+    let mut with_other_fields = BTreeSet::new();
     let describe = |(name, (before, after)): (&&String, &(&Layout, &Layout))| {
         let lacking = |own: &Layout, other: &Layout| {
             let is_there = |name: &String, kind: &String| {
@@ -111,7 +113,9 @@ fn layouts(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
                 .map(|(name, _, kind)| format!("`{}`", format!("{name} {kind}").trim()))
         };
         let holds_changed = || after.members.iter().any(|(_, _, kind)| all.contains_key(kind));
-        let what = match (lacking(after, before), lacking(before, after)) {
+        let fields = (lacking(after, before), lacking(before, after));
+        let has_other_fields = fields != (None, None);
+        let what = match fields {
             // The linker makes these for maps and channels.
             _ if name.contains('<') || name.starts_with("noalg.") => return None,
             (Some(added), Some(removed)) => format!("it has {added} in place of {removed}"),
@@ -121,9 +125,11 @@ fn layouts(old: &Program<'_, '_>, new: &Program<'_, '_>) -> Vec<Refusal> {
             (None, None) if after.members.len() == 1 => "it has another underlying type".to_owned(),
             (None, None) => "its fields have moved".to_owned(),
         };
-        Some(changed(name, &what))
+        let refusal = changed(name, &what);
+        with_other_fields.extend(has_other_fields.then(|| refusal.symbol.clone()));
+        Some(refusal)
     };
-    all.iter().filter_map(describe).collect()
+    Types { refusals: all.iter().filter_map(describe).collect(), with_other_fields, ..Types::default() }
 }
 
 /// Whether two descriptors are equal up to their methods.

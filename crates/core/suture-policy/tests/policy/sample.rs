@@ -64,6 +64,7 @@ pub(crate) fn patch() -> PatchFacts {
         types: 3,
         critical: 0,
         unmatched: 0,
+        unconfirmed: 0,
         layouts: 0,
         hooks: false,
         encrypted: false,

@@ -114,7 +114,7 @@ fn an_evasion_is_no_answer() {
 #[test]
 fn half_of_a_fix_is_noticed() {
     let [live, open, absent] = [FixStatus::Live, FixStatus::Open("a type".into()), FixStatus::NotInProgram]
-        .map(|fate| FixStatuses::from([("CVE".into(), fate)]));
+        .map(|status| FixStatuses::from([("CVE".into(), status)]));
     assert!(halved(&[&live, &absent, &open]).is_some());
     assert_eq!([halved(&[&live, &absent]), halved(&[&open, &absent])], [None, None]);
 }

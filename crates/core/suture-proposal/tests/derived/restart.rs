@@ -36,6 +36,7 @@ fn changes(ecosystem: Ecosystem, jars: &[&[&str]], fixes: &[[&str; 3]], patched:
         open: ["CVE-2099-1000".into()].into(),
         patched: patched.iter().map(|id| (*id).into()).collect(),
         leaves_line: false,
+        newest: [("org.c:maintained".into(), "1.0.9".into())].into(),
     };
     let (update, _) = planner.plan(&Constraints::default());
     update.steps().map(|step| format!("{} {}", step.from.name, step.to.as_ref().unwrap())).collect()
@@ -59,6 +60,14 @@ fn a_program_and_its_consensus_library_stay_in_their_lines() {
     let names = ["example.org/daemon", "example.org/raft", "example.org/text"];
     let fixes = [2, 1, 0].map(|at| [names[at], "0", "1.1.0"]);
     assert_eq!(changes(Ecosystem::Go, &[&names], &fixes, &[]), ["example.org/text 1.1.0"]);
+}
+
+#[test]
+fn the_newest_patch_release_is_taken_unless_it_has_another_vulnerability() {
+    let (jars, fixes) = ([["org.c:maintained"].as_slice()], [["0", "1.0.1"], ["1.0.5", "1.1.0"]]);
+    let fixes = fixes.map(|[from, to]| ["org.c:maintained", from, to]);
+    assert_eq!(changes(Ecosystem::Maven, &jars, &fixes[..1], &[]), ["org.c:maintained 1.0.9"]);
+    assert_eq!(changes(Ecosystem::Maven, &jars, &fixes, &[]), ["org.c:maintained 1.0.1"]);
 }
 
 #[test]

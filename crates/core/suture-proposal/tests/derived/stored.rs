@@ -26,8 +26,8 @@ fn a_token_is_read_whole_or_not_at_all() {
 #[test]
 fn a_second_build_must_confirm_deltas_source_and_claims() {
     let record: Record = serde_json::from_slice(&stored("team/proposal.json")).unwrap();
-    let made = |file: &str, diff: &str, fate: FixStatus| {
-        let (bytes, fates) = (stored(file), record.update.targets[0].steps[0].all(&fate));
+    let made = |file: &str, diff: &str, status: FixStatus| {
+        let (bytes, fates) = (stored(file), record.update.targets[0].steps[0].all(&status));
         let origin = Origin { unrecorded: "by a test".into(), ..Origin::default() };
         Made {
             deltas: vec![Delta {
@@ -134,7 +134,7 @@ fn a_stored_update_names_the_release_of_each_ported_fix() {
     let json: serde_json::Value = serde_json::from_slice(&stored("team/ported-update.json")).unwrap();
     let update: Update = serde_json::from_value(json.clone()).unwrap();
     assert_eq!(serde_json::json!(update), json);
-    let of = |fate| ported("0a1b", [(&update, &update.targets[0].steps[0].all(&fate))].into_iter());
+    let of = |status| ported("0a1b", [(&update, &update.targets[0].steps[0].all(&status))].into_iter());
     assert_eq!(of(FixStatus::Live)["CVE-2099-0001"].first().unwrap().version, "1.0.3");
     assert!(of(FixStatus::Open(String::new())).is_empty());
 }

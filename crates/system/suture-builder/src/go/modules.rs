@@ -115,26 +115,32 @@ pub(crate) fn spelt(module: &str, version: &Version) -> String {
     format!("{}{version}", if module == STANDARD { "go" } else { "v" })
 }
 
-/// The last stable release before a version. For the standard library, it must be of the same line.
-pub(super) fn previous(module: &str, version: &Version) -> Result<Option<Version>, GoError> {
-    if module == STANDARD {
-        return Ok(version
-            .patch
-            .checked_sub(1)
-            .map(|patch| Version::new(version.major, version.minor, patch)));
-    }
-    let name = format!("{module}@v{version}");
+/// The last stable release in the line of a version, as advisories write both.
+pub fn newest_go_release(module: &str, version: &str) -> Option<String> {
+    let module = if module == "stdlib" { STANDARD } else { module };
+    let own = number(module, version).ok()?;
+    let all = releases(module, &own).ok()?.into_iter();
+    let newest = all.filter(|other| (other.major, other.minor) == (own.major, own.minor)).max()?;
+    Some(format!("{}{newest}", if version.starts_with('v') { "v" } else { "" }))
+}
+
+/// The stable releases of a module that has this version.
+pub(super) fn releases(module: &str, version: &Version) -> Result<Vec<Version>, GoError> {
+    let (name, [before, after]) = match module {
+        STANDARD => ("golang.org/toolchain", ["v0.0.1-go", ".linux-amd64"]),
+        _ => (module, ["v", ""]),
+    };
+    let name = format!("{name}@{before}{version}{after}");
     let mut go = crate::sandbox::downloader("go");
     go.current_dir("/").envs([("GO111MODULE", "on"), ("GOWORK", "off"), ("GOFLAGS", download_flags())]);
     let run = cleanup::download(go.args(["list", "-m", "-versions", "--", &name]), FETCH_TIMEOUT, || true);
     let run =
         run.and_then(Run::succeed).map_err(|why| GoError::NoModule { name, said: format!("`go` {why}") })?;
     let listed = run.stdout.text();
-    let all = listed.split_whitespace().filter_map(|word| number(module, word).ok());
-    // The first release of a line descends from the start of the line before, whose point releases may have the fix too.
-    let is_ancestor =
-        |other: &Version| other.patch == 0 || (other.major, other.minor) == (version.major, version.minor);
-    Ok(all.filter(|other| other.pre.is_empty() && other < version && is_ancestor(other)).max())
+    let all = listed
+        .split_whitespace()
+        .filter_map(|word| Version::parse(word.strip_prefix(before)?.strip_suffix(after)?).ok());
+    Ok(all.filter(|other| other.pre.is_empty()).collect())
 }
 
 /// The modules whose files a fix names, each with its version.

@@ -37,35 +37,40 @@ impl Kind {
     }
 }
 
-fn is_in_word(letter: char) -> bool {
+pub(crate) fn is_in_word(letter: char) -> bool {
     letter.is_alphanumeric() || letter == '_'
 }
 
-fn words(code: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn words(code: &str) -> impl Iterator<Item = &str> {
     code.split(|letter| !is_in_word(letter)).filter(|word| !word.is_empty())
+}
+
+/// The length of the comment or literal with which a text begins, or 0.
+pub(crate) fn opaque_length(text: &str) -> usize {
+    let until =
+        |end: &str, from: usize| text[from..].find(end).map_or(text.len(), |at| from + at + end.len());
+    match text.as_bytes() {
+        [b'/', b'/', ..] => text.find('\n').unwrap_or(text.len()),
+        [b'/', b'*', ..] => until("*/", 2),
+        [b'`', ..] => until("`", 1),
+        [quote @ (b'"' | b'\''), rest @ ..] => {
+            let mut is_escaped = false;
+            let end = rest.iter().position(|byte| {
+                let is_end = *byte == b'\n' || byte == quote && !is_escaped;
+                is_escaped = *byte == b'\\' && !is_escaped;
+                is_end
+            });
+            end.map_or(text.len(), |at| at + 2)
+        }
+        _ => 0,
+    }
 }
 
 /// The text with spaces for comments and for the content of literals. Lines keep their places.
 fn code_of(text: &str) -> String {
     let (mut code, mut rest) = (String::with_capacity(text.len()), text);
     while let Some(first) = rest.chars().next() {
-        let until =
-            |end: &str, from: usize| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
-        let hidden = match first {
-            '/' if rest.starts_with("//") => until("\n", 2),
-            '/' if rest.starts_with("/*") => until("*/", 2),
-            '`' => until("`", 1),
-            '"' | '\'' => {
-                let mut is_escaped = false;
-                let end = rest[1..].find(|letter| {
-                    let is_end = letter == '\n' || letter == first && !is_escaped;
-                    is_escaped = letter == '\\' && !is_escaped;
-                    is_end
-                });
-                end.map_or(rest.len(), |at| at + 2)
-            }
-            _ => 0,
-        };
+        let hidden = opaque_length(rest);
         let (head, tail) = rest.split_at(hidden.max(first.len_utf8()));
         code.extend(head.chars().map(|letter| if hidden == 0 || letter == '\n' { letter } else { ' ' }));
         rest = tail;

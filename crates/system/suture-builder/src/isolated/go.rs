@@ -21,7 +21,7 @@ use crate::package::tool;
 use crate::sandbox::{self, Mount, Sandbox, downloader, files};
 use crate::scratch::Scratch;
 use crate::wrappers::{self, quoted};
-use crate::{Order, Recipe, tree};
+use crate::{Order, Recipe};
 
 /// The user's settings that change a program. Those of proxies may hold credentials.
 const SETTINGS: &str = "CC CXX CGO_CFLAGS CGO_CPPFLAGS CGO_CXXFLAGS CGO_ENABLED CGO_LDFLAGS GO111MODULE GOAMD64 GOARCH \
@@ -191,13 +191,7 @@ fn cache(watch: &Watch, scratch: &Scratch, order: &Order<'_>, places: &Places) -
     let key = format!("{} {}", places.goversion, if has_cgo { scratch.source_sha256() } else { "" });
     let shared = files::writable(all.join(hex::encode(&Sha256::digest(key)[..16])))?;
     fs::File::open(&shared)?.set_modified(SystemTime::now())?;
-    for other in all.read_dir()?.flatten() {
-        let used = other.metadata().and_then(|found| found.modified());
-        if used.is_ok_and(|used| used.elapsed().is_ok_and(|time| time > UNUSED_MAX)) {
-            // Another command may be removing it too.
-            let _ = tree::remove(&other.path());
-        }
-    }
+    crate::cache::prune(&all, UNUSED_MAX);
     // A bundle also chooses the compilers, the build path and the settings of git.
     if order.flags.is_none() && order.has_derived_command() {
         return Ok(shared);

@@ -53,6 +53,11 @@ impl Coordinates {
         }
     }
 
+    /// The last release in the line of this version.
+    pub fn newest_release(self) -> Option<String> {
+        sources::Sources::new(self.clone()).and_then(|mut sources| sources.newest(self.version())).ok()
+    }
+
     /// Those that Maven has written into a jar.
     pub(super) fn of_jar(content: &[u8], path: &str) -> Option<Self> {
         let (components, ..) =

@@ -6,9 +6,9 @@ use std::fs;
 
 use suture_delta::refusal::RefusalCode;
 use suture_delta::report::Report;
+use suture_search::{Failure, Obstacle, Refusal};
 use suture_text::page::clean;
 
-use super::search::Failure;
 use crate::error::go::explained;
 use crate::error::{BuildError, GoError, PortError};
 
@@ -20,7 +20,7 @@ const TRANSIENT: [&str; 6] =
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Complaint {
     place: Place,
-    pub(crate) why: String,
+    pub(crate) refusal: Refusal,
     /// Whether the network, the machine or its tools may be the cause.
     pub may_be_transient: bool,
 }
@@ -48,11 +48,20 @@ pub(crate) enum Match {
 impl Complaint {
     /// A complaint about a function or a variable.
     pub fn about(symbol: &str, why: String) -> Self {
-        Self { place: Place::Symbol(symbol.to_owned()), why, may_be_transient: false }
+        Self::new(symbol, Obstacle::Comparison.because(why))
+    }
+
+    /// The same for another obstacle than the comparison.
+    pub fn new(symbol: &str, refusal: Refusal) -> Self {
+        Self { place: Place::Symbol(symbol.to_owned()), refusal, may_be_transient: false }
     }
 
     fn of_compiler(place: Place, why: String) -> Self {
-        Self { place, may_be_transient: TRANSIENT.iter().any(|sign| why.contains(sign)), why }
+        Self {
+            place,
+            may_be_transient: TRANSIENT.iter().any(|sign| why.contains(sign)),
+            refusal: Obstacle::Build.because(why),
+        }
     }
 
     /// The refusals of a comparison.
@@ -97,7 +106,7 @@ impl Complaint {
             let place = if is_required { Place::Requirements } else { Place::Unknown };
             found.push(Self {
                 place,
-                why: format!("{why:.600}"),
+                refusal: Obstacle::Build.because(format!("{why:.600}")),
                 may_be_transient: error.may_be_transient(),
             });
         }
@@ -136,7 +145,7 @@ pub(crate) fn failures(
     }
     attributed.sort_by_key(|(best, suspects, _)| (Reverse(*best), suspects.len()));
     let (mut blamed, mut failures) = (BTreeSet::new(), Vec::new());
-    for (_, suspects, Complaint { place, why, .. }) in attributed {
+    for (_, suspects, Complaint { place, refusal, .. }) in attributed {
         // A larger change may compile, but it can't take back a refused edit.
         let larger = |suspect| match place {
             Place::Symbol(symbol) => (suspect, repeating((suspect, symbol))),
@@ -144,7 +153,10 @@ pub(crate) fn failures(
         };
         if blamed.is_disjoint(&suspects) {
             blamed.extend(suspects.iter().copied());
-            failures.push(Failure { suspects: suspects.into_iter().map(larger).collect(), why: why.clone() });
+            failures.push(Failure {
+                suspects: suspects.into_iter().map(larger).collect(),
+                refusal: refusal.clone(),
+            });
         }
     }
     failures
@@ -159,7 +171,10 @@ mod tests {
         let log = "WORK=/a\n# net\n/go/net/ip.go:1:2: old\nWORK=/b\n# net/url\n/go/net/url/url.go:3:4: undefined: x\n\t/go/b.go:1:1: see\n";
         let place = Place::File { package: "net/url".to_owned(), name: "url.go".to_owned() };
         let why = "the ported fix doesn't compile: url.go:3:4: undefined: x".to_owned();
-        assert_eq!(Complaint::of_log(log), [Complaint { place, why, may_be_transient: false }]);
+        assert_eq!(
+            Complaint::of_log(log),
+            [Complaint { place, refusal: Obstacle::Build.because(why), may_be_transient: false }]
+        );
         assert!(Complaint::of_log("a.go:1:2: module lookup disabled by GOPROXY=off")[0].may_be_transient);
     }
 }

@@ -1,141 +1,23 @@
-//! Runs the tests that come with the accepted fixes, before and after the port. A fix that breaks one is refused.
-//!
-//! Only the final set of fixes is tested, so each suite is compiled twice, however many trials there were.
+//! Compiles and runs single tests of upstream in the sandbox.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use suture_proposal::upstream::{TestOutcome, UpstreamTest};
-use suture_text::page::{clean, counted};
+use suture_proposal::upstream::TestOutcome;
+use suture_text::page::clean;
 
-use super::Ports;
-use crate::error::BuildError;
 use crate::interrupt::{Watch, wait};
 use crate::sandbox::{Mount, Sandbox, files};
 
-/// A release may change hundreds of tests.
-const TESTS_MAX: usize = 20;
 /// A test that takes longer has failed: a fix for a denial of service ends a hang.
 const TEST_TIME: Duration = Duration::from_secs(30);
-/// For compiling and running one suite on one side.
-const SUITE_TIME: Duration = Duration::from_mins(3);
-/// No suite of a file starts after this time.
-const TOTAL_TIME: Duration = Duration::from_mins(5);
 pub(crate) const OUTPUT_BYTES_MAX: u64 = 1 << 20;
-const NO_TIME: &str = "the time for tests was used up";
-
-/// A test that comes with a change.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Test {
-    /// The Go package or the Java class.
-    pub(crate) suite: String,
-    pub(crate) name: String,
-    pub(crate) change: usize,
-}
+pub(crate) const NO_TIME: &str = "the time for tests was used up";
 
 /// The outcomes of the tests of one suite, by their names.
-pub type Outcomes = BTreeMap<String, TestOutcome>;
-
-/// The tests of the fixes of one file.
-#[derive(Default)]
-pub struct Tester {
-    /// The tests that have failed a change. No other change may break them either.
-    watched: BTreeSet<Test>,
-}
-
-impl Tester {
-    /// The results for each change. `None` if a change has been rejected, so that the search goes on.
-    pub fn check(
-        &mut self,
-        ports: &mut dyn Ports,
-        accepted: &BTreeSet<usize>,
-        on_step: &mut dyn FnMut(&str),
-    ) -> Result<Option<BTreeMap<usize, Vec<UpstreamTest>>>, BuildError> {
-        let (mut results, mut suites) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
-        let mut chosen = self.watched.clone();
-        for change in accepted {
-            let tests = ports.tests(*change);
-            if tests.len() > TESTS_MAX {
-                let skipped = TestOutcome::NotRun(format!("only {TESTS_MAX} tests of a fix are run"));
-                let name = counted(tests.len() - TESTS_MAX, "other test");
-                results.insert(*change, vec![UpstreamTest { name, before: skipped.clone(), after: skipped }]);
-            }
-            chosen.extend(tests.into_iter().take(TESTS_MAX));
-        }
-        for test in chosen {
-            suites.entry(test.suite.clone()).or_default().push(test);
-        }
-        let began = Instant::now();
-        for (suite, tests) in suites {
-            let [mut before, mut after] = [Outcomes::new(), Outcomes::new()];
-            if began.elapsed() < TOTAL_TIME {
-                on_step(&clean(&format!("running upstream's tests of {suite}")));
-                after = run(ports, &tests, accepted)?;
-            }
-            if after.values().any(|outcome| !matches!(outcome, TestOutcome::NotRun(_))) {
-                before = run(ports, &tests, &BTreeSet::new())?;
-            }
-            for test in &tests {
-                let [before, after] = [&before, &after].map(|side| {
-                    side.get(&test.name).cloned().unwrap_or_else(|| TestOutcome::NotRun(NO_TIME.to_owned()))
-                });
-                let name = format!("{}.{}", suite.rsplit('/').next().unwrap_or_default(), test.name);
-                let result = UpstreamTest { name: clean(&name), before, after };
-                if result.is_regression() {
-                    let why =
-                        format!("upstream's test {} passes before the port and fails after it", result.name);
-                    let cause = cause(ports, (test, &tests), accepted)?;
-                    ports.reject(cause, why);
-                    self.watched.insert(test.clone());
-                    return Ok(None);
-                }
-                results.entry(test.change).or_default().push(result);
-            }
-        }
-        let is_confirmed =
-            |change| results.get(change).is_some_and(|all| all.iter().any(UpstreamTest::is_evidence));
-        let mut outcome = Some(());
-        for change in accepted.iter().filter(|change| !is_confirmed(*change)) {
-            if let Some(why) = ports.doubt(*change).map(str::to_owned) {
-                ports.reject(*change, why);
-                outcome = None;
-            }
-        }
-        Ok(outcome.map(|()| results))
-    }
-}
-
-/// Only an interruption is an error.
-fn run(ports: &mut dyn Ports, tests: &[Test], trial: &BTreeSet<usize>) -> Result<Outcomes, BuildError> {
-    match ports.run_tests(tests, trial, Instant::now() + SUITE_TIME) {
-        Err(error) if !matches!(error, BuildError::Interrupted { .. }) => {
-            let outcome = not_run(&error.to_string());
-            Ok(tests.iter().map(|test| (test.name.clone(), outcome.clone())).collect())
-        }
-        result => result,
-    }
-}
-
-/// The change that breaks a test by itself. Otherwise it is one that can't be tested alone, or that the test came with.
-fn cause(
-    ports: &mut dyn Ports,
-    (test, suite): (&Test, &[Test]),
-    accepted: &BTreeSet<usize>,
-) -> Result<usize, BuildError> {
-    let versions: Vec<_> = suite.iter().filter(|other| other.name == test.name).cloned().collect();
-    let (mut suspects, mut untested) = (accepted.iter().copied().collect::<Vec<_>>(), None);
-    suspects.sort_by_key(|change| versions.iter().all(|version| version.change != *change));
-    for suspect in suspects.iter().copied().filter(|_| accepted.len() > 1) {
-        match run(ports, &versions, &[suspect].into())?.get(&test.name) {
-            Some(TestOutcome::Failed) => return Ok(suspect),
-            Some(TestOutcome::Passed) => {}
-            _ => untested = untested.or(Some(suspect)),
-        }
-    }
-    Ok(untested.or(suspects.first().copied()).unwrap_or(test.change))
-}
+pub(crate) type Outcomes = BTreeMap<String, TestOutcome>;
 
 pub(crate) fn not_run(why: &str) -> TestOutcome {
     TestOutcome::NotRun(clean(&format!("{why:.240}")))

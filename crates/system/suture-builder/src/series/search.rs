@@ -1,4 +1,4 @@
-//! Finds the largest part of a series that can go live, with few builds. It has no I/O of its own.
+//! Gives the patches of a series to the search, and derives a verdict for each CVE. It has no I/O of its own.
 //!
 //! The patches of one CVE go in together or not at all. Those that a refusal points to are tried last, each
 //! alone. The others are tried together, and halved if that fails.
@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use suture_search::{Failure, Obstacle, Search, Set};
 
 use super::{Part, Patch, Series};
 use crate::coverage::FileKind;
@@ -96,9 +97,9 @@ struct Unit {
     all: Part,
 }
 
-struct Search<'a, E> {
+struct Trials<'a, E> {
     try_part: &'a mut dyn FnMut(&Part) -> Result<Trial, E>,
-    trials: BTreeMap<Part, Trial>,
+    results: BTreeMap<Part, Trial>,
     live: Part,
 }
 
@@ -109,19 +110,32 @@ pub(super) fn split<E>(
     try_part: &mut dyn FnMut(&Part) -> Result<Trial, E>,
 ) -> Result<Split, E> {
     let units = units(&series.patches, needs);
-    let trials = BTreeMap::from([(Part::new(), Trial::Same), (series.whole(), whole.clone())]);
-    let mut search = Search { try_part, trials, live: Part::new() };
+    let results = BTreeMap::from([(Part::new(), Trial::Same), (series.whole(), whole.clone())]);
+    let mut tried = Trials { try_part, results, live: Part::new() };
+    let mut search = Search::new((0..units.len()).map(|at| vec![at]).collect());
     if let Trial::Refused { places, .. } = whole {
-        search.find(&units, &suspects(&series.patches, places))?;
+        let suspects = suspects(&series.patches, places);
+        search.held = (0..units.len()).filter(|at| !units[*at].all.is_disjoint(&suspects)).collect();
+        tried.run(&mut search, &units)?;
     } else {
-        search.live = series.whole();
+        tried.live = series.whole();
     }
-    let found = search.trial(&search.live.clone())?;
-    let absent = search.absent(series, &units, &found)?;
+    let found = tried.trial(&tried.live.clone())?;
+    let absent = tried.absent(series, &units, &found)?;
     let mut verdicts = Vec::new();
     for (at, unit) in units.iter().enumerate() {
         let (state, why) = match &found {
-            _ if !unit.all.is_subset(&search.live) => (State::NeedsRestart, Some(search.why(unit))),
+            _ if !unit.all.is_subset(&tried.live) => {
+                let refusal = search.result(at).err().and_then(|mut all| all.pop());
+                let needs_others = !(&unit.all - &tried.live).is_subset(&unit.own);
+                let why = refusal.map(|refusal| match refusal.obstacle {
+                    Obstacle::Comparison if needs_others => {
+                        format!("with the patches that it needs: {}", refusal.why)
+                    }
+                    _ => refusal.why.clone(),
+                });
+                (State::NeedsRestart, why)
+            }
             Trial::Live { files, changes_library } if !absent.contains(&at) => {
                 let is_code = |file: &&String| {
                     FileKind::of(file) == FileKind::Compiled
@@ -149,7 +163,7 @@ pub(super) fn split<E>(
         };
         verdicts.push(Verdict { id: Some(id.clone()), state, why, patches: Vec::new() });
     }
-    Ok(Split { live: matches!(found, Trial::Live { .. }).then_some(search.live), verdicts })
+    Ok(Split { live: matches!(found, Trial::Live { .. }).then_some(tried.live), verdicts })
 }
 
 /// A patch that names no CVE may complete or prepare a fix in the same files, so it counts to that one.
@@ -210,70 +224,39 @@ fn files_of<'a>(series: &'a Series, part: &'a Part) -> impl Iterator<Item = &'a 
     part.iter().flat_map(|at| &series.patches[*at].files)
 }
 
-fn union(units: &[&Unit]) -> Part {
-    units.iter().flat_map(|unit| &unit.all).copied().collect()
+fn union<'a>(units: &[Unit], chosen: impl IntoIterator<Item = &'a usize>) -> Part {
+    chosen.into_iter().flat_map(|at| &units[*at].all).copied().collect()
 }
 
-impl<E> Search<'_, E> {
+impl<E> Trials<'_, E> {
     fn trial(&mut self, part: &Part) -> Result<Trial, E> {
-        if !self.trials.contains_key(part) {
-            self.trials.insert(part.clone(), (self.try_part)(part)?);
+        if !self.results.contains_key(part) {
+            self.results.insert(part.clone(), (self.try_part)(part)?);
         }
-        Ok(self.trials[part].clone())
+        Ok(self.results[part].clone())
     }
 
-    fn find(&mut self, units: &[Unit], suspects: &Part) -> Result<(), E> {
-        let (likely, unlikely): (Vec<_>, Vec<_>) =
-            units.iter().partition(|unit| unit.all.is_disjoint(suspects));
-        self.add(&likely)?;
-        for unit in unlikely {
-            self.add(&[unit])?;
-        }
-        // One that didn't compile may have lacked a patch that has come in since, or that comes only with it.
+    fn run(&mut self, search: &mut Search, units: &[Unit]) -> Result<(), E> {
         loop {
-            let before = self.live.len();
-            let unbuilt: Vec<_> =
-                units.iter().filter(|unit| self.last_trial(unit) == Some(&Trial::Unbuildable)).collect();
-            for unit in &unbuilt {
-                self.add(&[unit])?;
+            while let Some(trial) = search.next(&mut |_| Ok(())) {
+                let refusal = match self.trial(&union(units, &trial))? {
+                    Trial::Live { .. } | Trial::Same => None,
+                    Trial::Refused { why, .. } => Some(Obstacle::Comparison.because(why)),
+                    Trial::Unbuildable => {
+                        Some(Obstacle::Build.because("it doesn't build without patches that can't go live"))
+                    }
+                };
+                let suspects = search.untried(&trial).into_iter().map(|at| (at, Set::new())).collect();
+                search.report(&trial, Vec::from_iter(refusal.map(|refusal| Failure { suspects, refusal })));
             }
-            self.add_together(&unbuilt)?;
-            if self.live.len() == before {
+            let accepted = search.accepted().clone();
+            // One that didn't compile may have lacked a patch that has come in since, or that comes only with it.
+            if search.held.pop_first().is_none()
+                && search.retry(&accepted, &|obstacle| *obstacle == Obstacle::Build).is_empty()
+            {
+                self.live = union(units, &accepted);
                 return Ok(());
             }
-        }
-    }
-
-    fn add_together(&mut self, units: &[&Unit]) -> Result<bool, E> {
-        let part = &self.live | &union(units);
-        let fits = matches!(self.trial(&part)?, Trial::Live { .. } | Trial::Same);
-        if fits {
-            self.live = part;
-        }
-        Ok(fits)
-    }
-
-    fn add(&mut self, units: &[&Unit]) -> Result<(), E> {
-        if !self.add_together(units)? && units.len() > 1 {
-            let (first, second) = units.split_at(units.len() / 2);
-            self.add(first)?;
-            self.add(second)?;
-        }
-        Ok(())
-    }
-
-    /// The failed trial of a unit with the most of the live patches, and no others.
-    fn last_trial(&self, unit: &Unit) -> Option<&Trial> {
-        let most = &self.live | &unit.all;
-        let own = self.trials.iter().filter(|(part, _)| unit.all.is_subset(part) && part.is_subset(&most));
-        own.max_by_key(|(part, _)| part.len()).map(|(_, trial)| trial)
-    }
-
-    fn why(&self, unit: &Unit) -> String {
-        match self.last_trial(unit) {
-            Some(Trial::Refused { why, .. }) if (&unit.all - &self.live).is_subset(&unit.own) => why.clone(),
-            Some(Trial::Refused { why, .. }) => format!("with the patches that it needs: {why}"),
-            _ => "it doesn't build without patches that can't go live".to_owned(),
         }
     }
 
@@ -287,7 +270,7 @@ impl<E> Search<'_, E> {
         let (mut open, mut absent) =
             (vec![(0..units.len()).filter(is_doubtful).collect::<Vec<_>>()], BTreeSet::new());
         while let Some(some) = open.pop() {
-            if self.trial(&union(&some.iter().map(|at| &units[*at]).collect::<Vec<_>>()))? == Trial::Same {
+            if self.trial(&union(units, &some))? == Trial::Same {
                 absent.extend(some);
             } else if some.len() > 1 {
                 open.extend(some.chunks(some.len().div_ceil(2)).map(<[_]>::to_vec));

@@ -132,7 +132,7 @@ impl Fix {
         let record = Opened::read(bytes).ok().map(|opened| opened.record);
         // A dossier has only the ids of CVE and GHSA.
         let live =
-            record.iter().flat_map(|record| &record.fates).filter(|(_, fate)| **fate == FixStatus::Live);
+            record.iter().flat_map(|record| &record.fates).filter(|(_, status)| **status == FixStatus::Live);
         // The signed bundle says what the patch closes. The case may have got more ids since.
         let signed: BTreeSet<_> =
             patch.vulnerabilities.iter().chain(live.map(|(id, _)| id)).cloned().collect();

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use suture_builder::{Complaint, FixState, Pair, Ports, Tester, Trial};
+use suture_builder::{Complaint, FixState, Judge, Pair, Ports, Trial};
 use suture_delta::report::{CriticalPath, LastingWait, Report};
 use suture_proposal::update::FixStatus;
+use suture_proposal::upstream::{Confirmation, PortReview};
+use suture_search::{Obstacle, Refusal};
 
 use super::{Built, Observer, Outcome, Ported, obstacles, rewrite};
 use crate::Failure;
@@ -34,49 +36,40 @@ pub(super) struct Waits {
     unredirected: BTreeMap<usize, BTreeSet<String>>,
 }
 
-fn reason(LastingWait { function, why, .. }: &LastingWait) -> String {
-    format!(
+fn refusal(LastingWait { function, why, .. }: &LastingWait) -> Refusal {
+    Obstacle::Wait(function.clone()).because(format!(
         "`{function}` {why}, and a goroutine may stay in it for as long as a connection or a loop lasts, \
          which would keep all fixes from being applied or reverted"
-    )
+    ))
 }
 
 impl Trials<'_> {
     pub(super) fn run(mut self) -> Result<Outcome, Failure> {
-        let (mut tester, mut had_transient_failure) = (Tester::default(), false);
-        let (best, accepted, tests) = loop {
-            let (mut best, mut accepted) = (None, BTreeSet::new());
-            while let Some(changes) = self.next_trial(&accepted) {
-                if !changes.is_superset(&accepted) {
-                    // The search has started again, with another twin.
-                    (best, accepted) = (None, BTreeSet::new());
+        let (mut judge, mut best, mut had_transient_failure) = (Judge::default(), None, false);
+        let failed = |error| failure(&error);
+        loop {
+            let Some(changes) = self.next_trial() else {
+                if judge.approves(self.fixes, &mut |what| self.observer.step(what)).map_err(failed)? {
+                    break;
                 }
-                best = match self.trial(&changes)? {
-                    Trial::Passed(result) => Some(result),
-                    Trial::Unchanged => None,
-                    Trial::Failed(complaints) => {
-                        tracing::debug!(?changes, ?complaints);
-                        had_transient_failure |=
-                            complaints.iter().any(|complaint| complaint.may_be_transient);
-                        self.fixes.report(&changes, &complaints);
-                        continue;
-                    }
-                };
-                tracing::debug!(?changes, "accepted");
-                self.fixes.report(&changes, &[]);
-                accepted = changes;
+                continue;
+            };
+            if !judge.admits(self.fixes, &changes, &mut |what| self.observer.step(what)).map_err(failed)? {
+                continue;
             }
-            // The last twin may have refused all that an earlier one accepted.
-            if best.is_none()
-                || !self.fixes.states().iter().any(|state| matches!(state, FixState::Accepted(_)))
-            {
-                break (None, accepted, BTreeMap::new());
+            let mut complaints = Vec::new();
+            match self.trial(&changes)? {
+                Trial::Passed(result) => best = Some(result),
+                Trial::Unchanged => best = None,
+                Trial::Failed(found) => complaints = found,
             }
-            let checked = tester.check(self.fixes, &accepted, &mut |what| self.observer.step(what));
-            if let Some(tests) = checked.map_err(|error| failure(&error))? {
-                break (best, accepted, tests);
-            }
-        };
+            tracing::debug!(?changes, ?complaints);
+            had_transient_failure |= complaints.iter().any(|complaint| complaint.may_be_transient);
+            self.fixes.report(&changes, &complaints);
+        }
+        // The judge, or the last twin, may have refused all that had passed.
+        let accepted = self.fixes.search().accepted().clone();
+        let best = best.filter(|_| !accepted.is_empty());
         let [mut effective, mut idle] = [BTreeSet::new(), accepted.clone()];
         if let Some((built, pair)) = &best {
             self.observer.builds(pair)?;
@@ -85,46 +78,55 @@ impl Trials<'_> {
         let parked = best.iter().flat_map(|(built, _)| &built.whole.report.parked.old_code);
         let lacked: Vec<_> =
             parked.map(|(name, parts)| (name, self.fixes.lacked_in(&accepted, parts))).collect();
-        let result = |(fix, state)| {
+        let mut results = Vec::new();
+        for (fix, state) in self.fixes.states().into_iter().enumerate() {
             let spares = |(_, changes): &&(_, BTreeSet<_>)| matches!(&state, FixState::Accepted(change) if !changes.contains(change));
             let unrelated = lacked.iter().filter(spares).map(|(name, _)| (*name).clone()).collect();
-            let (status, draft, tests) = match state {
-                FixState::Accepted(change) if effective.contains(&change) => {
-                    (FixStatus::Live, None, tests.get(&change).cloned())
+            let (mut draft, mut tests, mut review) = Default::default();
+            let status = match (state, judge.findings.remove(&fix)) {
+                (FixState::Accepted(change), Some((confirmation, results)))
+                    if effective.contains(&change) =>
+                {
+                    let later_changes = self.fixes.later_changes(fix, &accepted);
+                    (tests, review) = (results, Some(PortReview { confirmation, later_changes }));
+                    FixStatus::Live
                 }
-                FixState::Accepted(change)
+                (FixState::Accepted(change), Some((Confirmation::SameCode | Confirmation::Test(_), _)))
                     if idle.contains(&change) && self.fixes.mends_only_absent(fix, change) =>
                 {
-                    (FixStatus::NotInProgram, None, None)
+                    FixStatus::NotInProgram
                 }
-                FixState::Accepted(_) => (FixStatus::Open(UNCHANGED.to_owned()), None, None),
-                FixState::Unused => (FixStatus::NotInProgram, None, None),
-                FixState::Refused(why) => (FixStatus::Open(why), self.fixes.draft(fix), None),
+                (FixState::Accepted(_), _) => FixStatus::Open(UNCHANGED.to_owned()),
+                (FixState::Unused, _) => FixStatus::NotInProgram,
+                (FixState::Refused(why), _) => {
+                    (draft, review) = (self.fixes.draft(fix), self.unconfirmed(fix));
+                    FixStatus::Open(why)
+                }
             };
             let may_be_transient = matches!(status, FixStatus::Open(_))
                 && (had_transient_failure || self.fixes.lacks_source(fix));
-            Ported {
-                status,
-                draft,
-                tests: tests.unwrap_or_default(),
-                review: None,
-                may_be_transient,
-                unrelated,
-            }
-        };
-        let results = self.fixes.states().into_iter().enumerate().map(result).collect();
+            results.push(Ported { status, draft, tests, review, may_be_transient, unrelated });
+        }
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
     }
 
+    /// The review of a port that the user could take.
+    fn unconfirmed(&mut self, fix: usize) -> Option<PortReview> {
+        let refusals = self.fixes.search().result(fix).err()?;
+        let why = refusals.iter().find(|refusal| refusal.obstacle == Obstacle::Unconfirmed)?.why.clone();
+        Some(PortReview { confirmation: Confirmation::Unconfirmed(why), later_changes: BTreeMap::new() })
+    }
+
     /// A fix that has no port without a wait is tried once more. Its old frames then stay wholly in old code.
-    fn next_trial(&mut self, accepted: &BTreeSet<usize>) -> Option<BTreeSet<usize>> {
+    fn next_trial(&mut self) -> Option<BTreeSet<usize>> {
         let trial = self.fixes.next_trial();
-        let planned = trial.as_ref().unwrap_or(accepted);
+        let planned = &trial.clone().unwrap_or_else(|| self.fixes.search().accepted().clone());
         let is_avoidable = |wait: &&LastingWait| {
             !wait.callees.is_empty() && !planned.iter().any(|change| self.fixes.edits(*change, &wait.callees))
         };
         let avoidable: Vec<_> = self.waits.found.iter().filter(is_avoidable).collect();
-        let retried = self.fixes.retry(planned, &avoidable.iter().copied().map(reason).collect());
+        let may_pass = |obstacle: &Obstacle| avoidable.iter().any(|wait| refusal(wait).obstacle == *obstacle);
+        let retried = self.fixes.search().retry(planned, &may_pass);
         if retried.is_empty() {
             return trial;
         }
@@ -138,14 +140,14 @@ impl Trials<'_> {
         self.waits.found.extend(lasting().cloned());
         // Another port of two functions that change together would cost a build, and most likely have the same wait.
         for wait in lasting().filter(|wait| wait.partners.len() > 1 && !wait.callees.is_empty()) {
-            self.fixes.rule_out(&wait.partners, &reason(wait));
+            self.fixes.rule_out(&wait.partners, &refusal(wait));
         }
         let complaint = |wait: &LastingWait| {
             let is_changed = report.changed.iter().any(|changed| changed.name == wait.function);
             let partners = wait.partners.iter().filter(|name| !is_changed && !name.is_empty());
             // The reason names only one of them.
             let cause = partners.min_by_key(|name| !wait.why.contains(*name)).unwrap_or(&wait.function);
-            Complaint::about(cause, reason(wait))
+            Complaint::new(cause, refusal(wait))
         };
         lasting().map(complaint).collect()
     }

@@ -1,5 +1,6 @@
 //! Compares a Go fix as it is written, and has it rewritten if its new fields or variables are refused.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use suture_builder::{Builds, Pair, Recipe, Rewritten};
@@ -11,9 +12,9 @@ use crate::Failure;
 use crate::comparison::{Compared, Settings};
 
 /// Only a struct with other fields counts, and only the initialiser that the compiler makes of a package's variables.
-fn may_help(Refusal { code, symbol, message, .. }: &Refusal) -> bool {
+fn may_help(Refusal { code, symbol, .. }: &Refusal, with_other_fields: &BTreeSet<String>) -> bool {
     match code {
-        RefusalCode::TypeLayoutChanged => message.contains('`'),
+        RefusalCode::TypeLayoutChanged => with_other_fields.contains(symbol),
         RefusalCode::InitChanged => symbol.strip_suffix(".init").is_some(),
         _ => false,
     }
@@ -33,7 +34,7 @@ pub(super) fn compare(
     let mut plain = settings.clone();
     plain.choices.values.clear();
     let mut compared = super::compare(path, &pair, &plain, observer)?;
-    if !compared.report.refusals.iter().any(may_help) {
+    if !compared.report.refusals.iter().any(|refusal| may_help(refusal, &compared.report.with_other_fields)) {
         return Ok((compared, pair));
     }
     observer.step("rewriting new fields and variables");
@@ -44,7 +45,8 @@ pub(super) fn compare(
         settings.choices.rewrite = Some(notes);
         compared = super::compare(path, rewritten, &settings, observer)?;
     }
-    for refusal in compared.report.refusals.iter_mut().filter(|refusal| may_help(refusal)) {
+    let report = &mut compared.report;
+    for refusal in report.refusals.iter_mut().filter(|refusal| may_help(refusal, &report.with_other_fields)) {
         if let Some(why) = obstacles.get(&refusal.symbol.replace("%2e", ".")).or(obstacles.get("")) {
             refusal.message = clean(&format!("{}. It was not rewritten: {why:.400}", refusal.message));
         }

@@ -9,7 +9,7 @@ use suture_builder::{Database, Listing, News, Offers};
 use suture_fleet_api::software::{Component, Gap};
 use suture_proposal::update::is_plain;
 
-use crate::Voice;
+use crate::Progress;
 use crate::machine::{is_root, wait};
 
 const SUBJECT: &str = "apt";
@@ -33,8 +33,8 @@ impl Archives {
     }
 
     /// Lets apt fetch its lists. Old ones would hide an update.
-    pub(super) fn refresh(&mut self, voice: &dyn Voice) {
-        voice.step("fetching the package lists");
+    pub(super) fn refresh(&mut self, progress: &dyn Progress) {
+        progress.step("fetching the package lists");
         let sudo: &[&str] = if is_root() { &[] } else { &["sudo"] };
         let mut apt = Command::new("env");
         apt.args(sudo).args(["apt-get", "-qq", "-o", "APT::Update::Error-Mode=any", "update"]);
@@ -101,10 +101,10 @@ impl Archives {
     }
 
     /// What the changelog adds up to the version `to`.
-    pub(super) fn news(&mut self, package: &Component, to: &str, voice: &dyn Voice) -> Option<News> {
+    pub(super) fn news(&mut self, package: &Component, to: &str, progress: &dyn Progress) -> Option<News> {
         let key = [package.source.as_str(), &package.version, to].map(str::to_owned);
         let read = || {
-            voice.step(&format!("reading the changelog of {} {to}", package.name));
+            progress.step(&format!("reading the changelog of {} {to}", package.name));
             suture_builder::news(&package.name, &package.version, to)
         };
         self.news.entry(key).or_insert_with(read).clone()

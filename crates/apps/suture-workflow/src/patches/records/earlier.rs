@@ -21,6 +21,7 @@ fn record(status: FixStatus, fixed_in: Option<String>) -> Record {
         ports: Vec::new(),
         inputs: String::new(),
         is_conclusive: false,
+        same_as: None,
         has_patch: false,
     }
 }

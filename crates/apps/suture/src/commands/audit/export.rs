@@ -12,7 +12,7 @@ use suture_text::page::grouped;
 
 use super::open;
 use crate::args::audit::ExportArgs;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 use crate::output::{Kind, Output};
 
@@ -27,7 +27,7 @@ struct Document {
 pub(super) fn run(args: &ExportArgs, console: &Console) -> Result<Exit, Failure> {
     let (directory, reader) = open(&args.log)?;
     let output = Output::new(&args.output, Kind::LogExport, [])?;
-    let progress = Progress::start("writing every entry");
+    let progress = Spinner::start("writing every entry");
     let written = files::write_with(output.path(), |file| {
         let mut output = BufWriter::new(file);
         write(&reader, &mut output)?;

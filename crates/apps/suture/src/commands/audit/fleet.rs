@@ -13,7 +13,7 @@ use suture_transport::OperatorClient;
 
 use crate::args::audit::AuditFleetArgs;
 use crate::commands::connection::{Connection, document};
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 const ASK_EVERY: Duration = Duration::from_millis(500);
@@ -32,7 +32,7 @@ struct Answers {
 pub(super) fn run(args: &AuditFleetArgs, console: &Console) -> Result<Exit, Failure> {
     let server = Connection::new(&args.connection, console)?;
     let mut answers = Answers { id: server.act(Command::Audit, &args.reason)?, ..Answers::default() };
-    let (began, progress) = (Instant::now(), Progress::start("waiting for the nodes"));
+    let (began, progress) = (Instant::now(), Spinner::start("waiting for the nodes"));
     loop {
         answers.take(server.ask(OperatorClient::fleet)?.nodes);
         if answers.unanswered.values().all(|state| *state == NodeState::Revoked)

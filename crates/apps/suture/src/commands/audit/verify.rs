@@ -12,7 +12,7 @@ use suture_text::page::{Look, Page, grouped};
 use super::directory;
 use super::unrecorded::{self, Waiting};
 use crate::args::audit::{LogTrustArgs, VerifyArgs};
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 /// The result of the verification. `finding` is set if it failed.
@@ -60,7 +60,7 @@ pub(super) fn run(args: &VerifyArgs, console: &Console) -> Result<Exit, Failure>
     let policy = trust(&args.trust)?;
     let path = directory(args.what.as_ref())?;
     let since = args.since.iter().map(|path| checkpoint(path)).collect::<Result<Vec<_>, _>>()?;
-    let progress = Progress::start("checking every entry");
+    let progress = Spinner::start("checking every entry");
     let verified = verify(&path, &policy, since);
     drop(progress);
     match verified {

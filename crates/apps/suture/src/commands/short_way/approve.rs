@@ -14,7 +14,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 
 pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure> {
-    let (supply, member) = (super::places(&args.places)?, Member::connect(Login::own()?, console)?);
+    let (sources, member) = (super::places(&args.places)?, Member::connect(Login::own()?, console)?);
     let Some(word) = &args.name else { return list(&member, console) };
     let review = member.review(word.trim())?;
     let (name, followers) =
@@ -69,7 +69,7 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
         console.note("nothing was signed");
         return Ok(Exit::PolicyRefused);
     }
-    let state = review.approve(reason.as_deref(), None, &supply)?;
+    let state = review.approve(reason.as_deref(), None, &sources)?;
     let mut said = vec![match state {
         None if review.is_restart() => restart_time(&review),
         _ => format!(
@@ -82,7 +82,7 @@ pub(crate) fn run(args: &ApproveArgs, console: &Console) -> Result<Exit, Failure
         // The patch is under way, whatever becomes of the restart.
         match follower
             .require_second_person()
-            .and_then(|()| follower.approve(reason.as_deref(), Some(name), &supply))
+            .and_then(|()| follower.approve(reason.as_deref(), Some(name), &sources))
         {
             Ok(_) => {
                 said.push(restart_time(follower));

@@ -6,7 +6,7 @@ use serde_json::json;
 use suture_host::Failure;
 use suture_proposal::update::FixStatus;
 use suture_text::page::{Look, Page, Tone, clean, counted, listed};
-use suture_workflow::Voice;
+use suture_workflow::Progress;
 use suture_workflow::fix::{self, Finding, Request, Restart, RestartState, Survey};
 use suture_workflow::footprint::{self, Installed};
 use suture_workflow::prerequisites::MissingTools;
@@ -25,7 +25,7 @@ struct Answer<'a> {
 }
 
 /// Does long work. Its progress has left the terminal afterwards.
-fn working<T>(console: &Console, work: impl FnOnce(&dyn Voice) -> T) -> T {
+fn working<T>(console: &Console, work: impl FnOnce(&dyn Progress) -> T) -> T {
     if console.is_verbose || console.is_json() { work(console) } else { work(&BriefProgress::new(console)) }
 }
 
@@ -49,15 +49,15 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
     }
     let request = Request {
         target,
-        supply: &super::supply(&args.search)?,
+        sources: &super::sources(&args.search)?,
         probation: args.probation,
         members: args.members,
         again: args.again,
         restarts: args.restart || args.restart_with.is_some(),
     };
-    let mut survey = working(console, |voice| request.survey(voice))?;
+    let mut survey = working(console, |progress| request.survey(progress))?;
     let due = survey.updates.iter().filter(|own| own.is_due()).count();
-    let mut installs = if due > 0 { footprint::of_fix(&request.supply.cache) } else { Vec::new() };
+    let mut installs = if due > 0 { footprint::of_fix(&request.sources.cache) } else { Vec::new() };
     if due > 0 && !args.dry_run {
         if !console.is_json() {
             let mut page = if console.is_verbose {
@@ -83,7 +83,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         )? {
             return Ok(Exit::NotHot);
         }
-        working(console, |voice| request.carry_out(&mut survey, voice))?;
+        working(console, |progress| request.carry_out(&mut survey, progress))?;
     } else {
         missing_tools(&survey, console);
     }
@@ -91,14 +91,16 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         survey.restarts.iter().filter(|restart| restart.state == RestartState::Offered).map(title).collect();
     if request.restarts && !offered.is_empty() {
         if installs.is_empty() {
-            installs = footprint::of_restart(&request.supply.cache);
+            installs = footprint::of_restart(&request.sources.cache);
             if !args.dry_run && !console.is_json() {
                 console.preface(|page| super::installs(page, &installs));
             }
         }
         let question = format!("Restart {}? Open connections will end.", offered.join("; "));
         if !args.dry_run && super::confirm(&question, args.yes, console)? {
-            working(console, |voice| request.restart(&mut survey, args.restart_with.as_deref(), voice))?;
+            working(console, |progress| {
+                request.restart(&mut survey, args.restart_with.as_deref(), progress)
+            })?;
         }
     }
     let planned = if args.dry_run { installs.as_slice() } else { &[] };
@@ -106,7 +108,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         if console.is_verbose {
             text(&survey, planned, look)
         } else {
-            overview::page(&survey, (&request, args.dry_run), planned, look)
+            overview::page(&survey, (&request, args), planned, look)
         }
     })?;
     Ok(if survey.is_open() {
@@ -215,7 +217,7 @@ fn text(survey: &Survey, planned: &[Installed], look: &Look) -> String {
         survey.updates.iter().any(|finding| finding.explains(row))
     });
     remarks(&mut page, survey);
-    if survey.updates.iter().flat_map(|own| own.fates.values()).any(|fate| *fate == FixStatus::Live) {
+    if survey.updates.iter().flat_map(|own| own.fates.values()).any(|status| *status == FixStatus::Live) {
         page.gap();
         page.prose(
             0,

@@ -8,9 +8,11 @@ use suture_proposal::update::FixStatus;
 use suture_text::page::{INDENT, Look, Page, Tone, clean, counted, listed, paint};
 use suture_workflow::fix::{Finding, Request, RestartState, Survey};
 use suture_workflow::footprint::Installed;
+use suture_workflow::patches::Sources;
 use suture_workflow::scan::report::Row;
 
 use super::{fix, story, verdicts};
+use crate::args::short_way::{FixArgs, SearchArgs};
 
 /// A terminal of the usual 24 lines also shows the command, the start of the work and the next prompt.
 const SCREEN_LINES: usize = 20;
@@ -31,12 +33,15 @@ struct Entry {
 impl Entry {
     /// `None` for a vulnerability that only the totals count.
     fn of(row: &Row, finding: Option<&Finding>, names_process: bool) -> Option<Self> {
-        let fate = finding.map(|finding| finding.fates.get(&row.id));
+        let status = finding.map(|finding| finding.fates.get(&row.id));
         let refused_before = finding.and_then(|finding| finding.refused_before.get(&row.id));
-        let (patch, why) = match (&row.verdict, fate) {
+        let (patch, why) = match (&row.verdict, status) {
             (ScanVerdict::NotAffected(_) | ScanVerdict::Deferred, _) => return None,
             (ScanVerdict::Accepted(acceptance), _) => ("", Some(verdicts::accepted(acceptance))),
             (ScanVerdict::Patched, _) if row.evidence == Some(PatchEvidence::Verified) => ("verified", None),
+            (ScanVerdict::Patched, _) if row.unconfirmed.is_some() => {
+                ("unconfirmed", row.unconfirmed.clone())
+            }
             (ScanVerdict::Patched, _) => (if row.doubt.is_some() { "applied*" } else { "applied" }, None),
             (_, Some(Some(FixStatus::Open(why)))) => ("", Some(why.clone())),
             (_, Some(None)) if refused_before.is_some() => ("to retry", refused_before.cloned()),
@@ -44,6 +49,7 @@ impl Entry {
             _ => ("", row.evidence_text().or_else(|| row.next.clone())),
         };
         let (state, tone) = verdicts::state(&row.verdict);
+        let tone = if row.unconfirmed.is_some() { Tone::Warn } else { tone };
         let process = if names_process { row.process.as_str() } else { "" };
         let cells = [
             state,
@@ -182,20 +188,39 @@ pub(super) fn installs(page: &mut Page, installs: &[Installed]) {
     }
 }
 
+/// `fix` for another target, with the options that have decided this result.
+fn command(target: Option<&str>, FixArgs { members, search, .. }: &FixArgs) -> String {
+    let SearchArgs { advisories, new_releases, own_recipes_only, unconfirmed, accept, places } = search;
+    let mut words = Vec::from_iter(target.map(str::to_owned));
+    for (flag, is_set) in
+        [("members", members), ("new-releases", new_releases), ("own-recipes-only", own_recipes_only)]
+    {
+        words.extend(is_set.then(|| format!("--{flag}")));
+    }
+    let cache = Some(&places.cache).filter(|cache| *cache != Sources::CACHE);
+    let paths = [("advisories", advisories.as_ref()), ("sources", places.sources.as_ref()), ("cache", cache)];
+    let paths = paths.map(|(flag, path)| (flag, Vec::from_iter(path.map(|path| path.display().to_string()))));
+    let lists = [("unconfirmed", unconfirmed), ("accept", accept), ("archive", &places.archives)];
+    for (flag, values) in paths.into_iter().chain(lists.map(|(flag, values)| (flag, values.clone()))) {
+        words.extend(values.into_iter().flat_map(|value| [format!("--{flag}"), value]));
+    }
+    format!("sudo suture fix {}", shlex::try_join(words.iter().map(String::as_str)).unwrap_or_default())
+}
+
 /// The one command that closes most, or that makes the patches permanent.
-fn next(survey: &Survey, target: Option<&str>) -> Option<String> {
+fn next(survey: &Survey, args: &FixArgs) -> Option<String> {
     let packages: BTreeSet<_> = survey.updates.iter().flat_map(|finding| finding.packages.clone()).collect();
     let open = || survey.report.verdicts.iter().filter(|row| row.verdict == ScanVerdict::Open);
     if survey.updates.iter().any(Finding::is_due) {
-        Some(format!("sudo suture fix {}", target.unwrap_or_default()))
+        Some(command(args.target.as_deref(), args))
     } else if let Some(restart) =
         survey.restarts.iter().find(|restart| restart.state == RestartState::Offered)
     {
         let closed = open().filter(|row| restart.fates.get(&row.id) == Some(&FixStatus::Restart));
         let count = closed.map(|row| &row.id).collect::<BTreeSet<_>>().len();
         Some(format!(
-            "sudo suture fix {} --restart   # closes {count} more, and ends open connections",
-            restart.pids[0]
+            "{} --restart   # closes {count} more, and ends open connections",
+            command(Some(&restart.pids[0].to_string()), args)
         ))
     } else if packages.is_empty() {
         open().find_map(|row| row.next.clone())
@@ -209,12 +234,12 @@ fn next(survey: &Survey, target: Option<&str>) -> Option<String> {
 
 pub(super) fn page(
     survey: &Survey,
-    (request, is_dry): (&Request<'_>, bool),
+    (request, args): (&Request<'_>, &FixArgs),
     planned: &[Installed],
     look: &Look,
 ) -> String {
     let (mut rest, rows) = (Page::new(*look), &survey.report.verdicts);
-    let asked = if is_dry { survey.named() } else { Vec::new() };
+    let asked = if args.dry_run { survey.named() } else { Vec::new() };
     let processes: BTreeSet<_> = rows.iter().map(|row| row.process.clone()).collect();
     if let Some(doubt) = rows.iter().find_map(|row| row.doubt) {
         rest.prose(0, "*", Tone::Warn, doubt);
@@ -236,7 +261,12 @@ pub(super) fn page(
     let lead = if names.is_empty() { names } else { format!("{names}. ") };
     rest.prose(0, "", Tone::Plain, &(lead + &verdicts::totals(&survey.report)));
     // A process may have a patch that no agent would apply again.
-    if survey.updates.iter().flat_map(|finding| finding.fates.values()).any(|fate| *fate == FixStatus::Live) {
+    if survey
+        .updates
+        .iter()
+        .flat_map(|finding| finding.fates.values())
+        .any(|status| *status == FixStatus::Live)
+    {
         rest.prose(
             0,
             "",
@@ -252,7 +282,7 @@ pub(super) fn page(
             "`suture fix --dry-run ID` explains one vulnerability, and --verbose lists all.",
         );
     }
-    if let Some(command) = next(survey, request.target) {
+    if let Some(command) = next(survey, args) {
         rest.line(&format!("{} {}", paint(*look, "Next:", Tone::Strong), clean(&command)));
     }
     if asked.is_empty() {

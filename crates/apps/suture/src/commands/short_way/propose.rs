@@ -19,7 +19,7 @@ use crate::exit::Exit;
 pub(crate) fn run(args: &ProposeArgs, console: &Console) -> Result<Exit, Failure> {
     let plan = args.plan.as_deref().map(plan::read).transpose()?.map(|(text, _)| text);
     let mut terms = Terms {
-        supply: super::supply(&args.search)?,
+        sources: super::sources(&args.search)?,
         soak: args.soak,
         plan,
         risk: args.risk.clone(),
@@ -55,8 +55,13 @@ pub(crate) fn run(args: &ProposeArgs, console: &Console) -> Result<Exit, Failure
 }
 
 pub(crate) fn builder(args: &BuilderArgs, console: &Console) -> Result<Exit, Failure> {
-    let terms =
-        Terms { supply: super::supply(&args.search)?, soak: args.soak, plan: None, risk: None, again: false };
+    let terms = Terms {
+        sources: super::sources(&args.search)?,
+        soak: args.soak,
+        plan: None,
+        risk: None,
+        again: false,
+    };
     let mut builder = Builder::new(&args.directory, &terms, args.all_twins, console)?;
     if args.once { answer(&builder.round(None)?, console) } else { Err(builder.run(args.every)) }
 }

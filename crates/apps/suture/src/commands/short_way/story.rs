@@ -4,7 +4,7 @@ use suture_advisory::incoming::FixLink;
 use suture_advisory::recipe::Recipe;
 use suture_fleet_api::scan::ScanVerdict;
 use suture_proposal::update::FixStatus;
-use suture_proposal::upstream::sentences;
+use suture_proposal::upstream::{PortReview, sentences};
 use suture_text::page::{Page, Tone, clean, listed};
 use suture_workflow::fix::Finding;
 use suture_workflow::scan::report::Row;
@@ -53,6 +53,9 @@ pub(super) fn tell(page: &mut Page, row: &Row, finding: Option<&Finding>) {
         for statement in fix.recipe.iter().flat_map(Recipe::statements) {
             fact("ported", vec![statement]);
         }
+    }
+    for sentence in finding.ports.get(&row.id).into_iter().flat_map(PortReview::sentences) {
+        fact("backport", vec![sentence]);
     }
     for sentence in sentences(finding.tests.get_key_value(&row.id)) {
         fact("tests", vec![sentence.trim_start_matches(&format!("{}: ", row.id)).to_owned()]);

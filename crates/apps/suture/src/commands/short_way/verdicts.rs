@@ -93,13 +93,13 @@ pub(super) fn update(
 /// Lists what a full update `closes`, and the causes of the rest.
 pub(super) fn restart(page: &mut Page, update: &Update, fates: &FixStatuses, closes: &str) {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
-    for (id, fate) in fates {
-        groups.entry(fate).or_default().push(id.clone());
+    for (id, status) in fates {
+        groups.entry(status).or_default().push(id.clone());
     }
-    for (fate, ids) in groups {
-        match fate {
+    for (status, ids) in groups {
+        match status {
             FixStatus::Open(why) => {
-                line(page, "stays open", Tone::Bad, &format!("{}: {why}", listed(&ids, 12)))
+                line(page, "stays open", Tone::Bad, &format!("{}: {why}", listed(&ids, 12)));
             }
             _ => line(page, closes, Tone::Good, &listed(&ids, 12)),
         }

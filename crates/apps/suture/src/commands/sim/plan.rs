@@ -11,7 +11,7 @@ use suture_text::page::{Column, INDENT, Look, Page, Tone, clean, counted, groupe
 use crate::args::sim::SimPlanArgs;
 use crate::commands::connection::document;
 use crate::commands::rollout;
-use crate::console::{Console, Progress};
+use crate::console::{Console, Spinner};
 use crate::exit::Exit;
 
 pub(super) fn run(args: &SimPlanArgs, console: &Console) -> Result<Exit, Failure> {
@@ -19,7 +19,7 @@ pub(super) fn run(args: &SimPlanArgs, console: &Console) -> Result<Exit, Failure
     let mut plan = file.plan("", None);
     plan.max_unavailable = file.max_unavailable(args.nodes);
     let SimPlanArgs { nodes, requests, errors, restart, .. } = *args;
-    let progress = Progress::start("simulating the plan and its alternatives");
+    let progress = Spinner::start("simulating the plan and its alternatives");
     let forecast = Forecast::of(&plan, Assumptions { nodes, requests, error_rate: errors / 100.0, restart });
     drop(progress);
     let forecast = forecast.map_err(|error| {

@@ -14,13 +14,15 @@ type Counts struct {
 
 var Total = new(Counts)
 var Shown any = Total
+
+func Add() { Total.Calls++${3:+; Total.Resets++} }
 END
   install -D /dev/stdin "modules/example.org/answer@$1/text.go" << END
 package answer
 
 import "example.org/counter"
 
-func Text() string { counter.Total.Calls++; println(counter.Shown); return word() }
+func Text() string { counter.Add(); println(counter.Shown); return word() }
 END
   code "$2" | go_module example.org/answer "$1" "require example.org/counter $1"
 }

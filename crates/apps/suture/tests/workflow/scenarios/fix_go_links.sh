@@ -6,7 +6,7 @@
 code() {
   local name
   printf '%s\n' 'package answer' "type counts struct{ ${6:-} calls int }" 'var total = new(counts)' \
-    '//go:noinline' 'func count(all *counts) { all.calls++ }' \
+    '//go:noinline' "func count(all *counts) { all.calls++${6:+; all.resets++} }" \
     'func Text() string { count(total); return read() + write() + outer() + drafted() + unnamed() }' \
     'func outer() string { return inner() }'
   for name in read write inner drafted unnamed; do
@@ -27,7 +27,7 @@ go_daemon -trimpath
 git -C upstream config uploadpack.allowFilter true
 # This commit is on no branch that is released.
 git -C upstream checkout --quiet -b draft
-code a b c D e | commit source.go
+code a b c X e | commit source.go
 about 3 '["drafted"]'
 git -C upstream checkout --quiet main
 code A b c d e | commit source.go 'Half of a fix'
@@ -41,9 +41,9 @@ go_module example.org/answer v1.0.1 < upstream/source.go
 start goserver
 
 exits 3 suture fix goserver --yes --probation 1s --json
-states patched patched open open
-json '.updates[0].fates["CVE-2099-0004"].why | contains("may be only a part of the fix") and contains("`write`")'
-answers ABCde
+states patched patched patched open
+json '.updates[0].fates["CVE-2099-0004"].why | contains("the port differs from v1.0.1") and contains("`answer.count`")'
+answers ABCDe
 
 # Usage: word WORD
 word() { recipe CVE-2099-0003 example.org/answer 1.0.0 <<< "edit = [{ file = 'source.go', find = ['\"d\"'], replace = '\"$1\"' }]"; }

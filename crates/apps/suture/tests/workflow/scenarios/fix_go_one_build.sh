@@ -17,10 +17,12 @@ var total *counts
 var Limit = $2
 
 //go:noinline
-func count() { total = &counts{calls: Limit} }
+func count() { total = &counts{calls: Limit${4:+, resets: 1}} }
 
 //go:noinline
-func Text() string { count(); return "$3" }
+func Text() string { return "$3" }
+
+func init() { count() }
 END
 }
 release v1.0.0 1 old

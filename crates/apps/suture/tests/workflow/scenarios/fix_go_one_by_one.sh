@@ -14,7 +14,7 @@ type counts struct{ ${4:-} calls int }
 var total = new(counts)
 
 //go:noinline
-func count(all *counts) { all.calls += sizes.Step() }
+func count(all *counts) { all.calls += sizes.Step()${4:+; all.${4%% *}++} }
 
 //go:noinline
 func first() string { return "$2" }

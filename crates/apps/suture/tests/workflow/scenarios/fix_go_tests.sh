@@ -59,8 +59,8 @@ mv proxy/example.org/answer/@v/v1.0.2.zip .
 exits 3 suture fix goserver --yes --probation 1s --json
 states patched open
 json '.updates[0].tests["CVE-2099-0001"] | map([.name, .before.state, .after.state] | join(" ")) ==
-  ["answer.TestAdded not-run passed", "answer.TestFirst failed passed", "answer.TestSandbox not-run not-run"]'
-prints "gave no result before it, and so no evidence: it doesn't compile: undefined: added"
+  ["answer.TestAdded passed passed", "answer.TestFirst failed passed", "answer.TestSandbox not-run not-run"]'
+prints "answer.TestAdded passed before and after the port, which is no evidence"
 answers 'new old'
 
 mv v1.0.2.zip proxy/example.org/answer/@v

@@ -21,6 +21,11 @@ fn plain(word: &str) -> &str {
 }
 
 impl Advice {
+    pub(super) fn for_stale_patch(id: &str) -> Self {
+        let why = "its advisory or its recipe has changed since its patch was made".to_owned();
+        Self { why, since: None, next: format!("`suture propose {}`", plain(id)) }
+    }
+
     pub(super) fn without_bundle(
         judged: &Judged<'_>,
         service: &Service,

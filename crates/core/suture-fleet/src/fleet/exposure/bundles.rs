@@ -33,6 +33,8 @@ pub(super) struct Remedy<'a> {
     is_update: bool,
     /// Whether it only tells where the vulnerability is, because its patch leaves that open.
     leaves_open: bool,
+    /// Whether the last scan has another advisory or recipe than it was made from. It then closes nothing.
+    is_stale: bool,
     parts: &'a [Part],
     /// The oldest first.
     pub(super) rollouts: Vec<&'a GatedRollout>,
@@ -64,7 +66,7 @@ impl<'a> Remedy<'a> {
     }
 
     fn closes(&self, build: &str, id: &str) -> bool {
-        !self.leaves_open && self.proposal.is_none_or(|proposal| !proposal.skips(build, id))
+        !self.leaves_open && !self.is_stale && self.proposal.is_none_or(|proposal| !proposal.skips(build, id))
     }
 
     /// Whether one of these patches has exactly its changes of a build.
@@ -169,6 +171,20 @@ impl<'a> Vulnerability<'a> {
             (!row.state.is_open() && (is_about || remedy.parts.iter().any(is_part))).then_some(row.state)
         };
         self.remedies.iter().filter(|remedy| remedy.closes(build, self.id)).filter_map(protection).max()
+    }
+
+    /// Whether a stale bundle was made for this build.
+    pub(super) fn is_stale_in(&self, build: &str) -> bool {
+        self.remedies.iter().any(|remedy| remedy.is_stale && remedy.knows(build))
+    }
+
+    /// Whether the newest bundle that a patched group reports has an unconfirmed backport.
+    pub(super) fn is_unconfirmed(&self, fleet: &Fleet, group: &ProcessGroup) -> bool {
+        let is_on = |remedy: &&Remedy<'_>| {
+            group.fixes.get(remedy.digest).is_some_and(|finding| finding.state == Protection::Patched)
+        };
+        let fix = self.remedies.iter().rfind(is_on).and_then(|remedy| fleet.fixes.get(remedy.digest));
+        fix.is_some_and(|fix| fix.unconfirmed.iter().any(|id| fleet.scans.id_of(id) == self.id))
     }
 
     /// The evidence for a group in this state. The newest bundle that the node reports decides.
@@ -320,6 +336,7 @@ impl Fleet {
                     .map(|known| &known.proposal)
                     .rfind(|proposal| proposal.bundle() == Some(digest)),
                 leaves_open: false,
+                is_stale: false,
                 is_update: fix.is_some_and(|fix| fix.method.is_update()),
                 parts: fix.map_or(&[], |fix| &fix.parts),
                 rollouts: self.rollouts.iter().filter(|rollout| rollout.bundle() == digest).collect(),
@@ -336,7 +353,13 @@ impl Fleet {
             // People write anything for a case that they don't have, so the title must be equal too.
             let unnamed = ids.is_empty().then(|| (remedy.case.unwrap_or(digest), bundle.title.as_str()));
             for key in ids.into_iter().map(|id| (id, "")).chain(unnamed) {
-                all.entry(key).or_default().push(remedy.clone());
+                let is_stale = |digest: &str| {
+                    let ids = self.scans.last.as_ref().and_then(|last| last.scan.stale.get(digest));
+                    ids.is_some_and(|ids| ids.contains(key.0))
+                };
+                let mut remedy = Remedy { is_stale: is_stale(digest), ..remedy.clone() };
+                remedy.carriers.retain(|carrier| !is_stale(carrier));
+                all.entry(key).or_default().push(remedy);
             }
             for id in fix.into_iter().flat_map(|fix| &fix.left_open) {
                 all.entry((self.scans.id_of(id), "")).or_default().push(Remedy {

@@ -178,6 +178,9 @@ impl<'a> Tally<'a> {
     ) -> Option<PatchEvidence> {
         let evidence = self.bundled?.evidence(self.fleet, group, state)?;
         *self.view.evidence.entry(evidence).or_default() += u64::from(count);
+        if evidence == PatchEvidence::Applied && self.bundled?.is_unconfirmed(self.fleet, group) {
+            *self.view.unconfirmed.get_or_insert_default() += u64::from(count);
+        }
         Some(evidence)
     }
 
@@ -192,6 +195,9 @@ impl<'a> Tally<'a> {
         let bundled = self.bundled.filter(|_| is_covered);
         let Some(remedy) = bundled.and_then(|bundled| bundled.remedy_for(&machine.node.name, build)) else {
             let proposal = self.verdicts.proposal(build, self.id);
+            if bundled.is_some_and(|bundled| bundled.is_stale_in(build)) {
+                return Advice::for_stale_patch(self.id);
+            }
             return Advice::without_bundle(
                 &verdict.judged,
                 verdict.service,

@@ -1,6 +1,6 @@
-//! The source changes that each contain the whole fix of a vulnerability.
+//! A source change that may contain the whole fix of a vulnerability.
 
-mod links;
+mod choice;
 mod narrowing;
 mod sharing;
 mod standard;
@@ -12,18 +12,18 @@ use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
 use semver::Version;
-use suture_advisory::incoming::FixLocation;
+use suture_advisory::incoming::{FixLink, FixLocation};
 use suture_advisory::recipe::{Releases, Take};
 use suture_text::page::listed;
 
-use self::standard::Span;
-use super::trees::{Module, ModulePath, Trees, Versions};
-use super::{merge, source, testing};
+pub(super) use self::choice::Choice;
+use super::trees::{Module, ModulePath, Trees, Versions, import, is_built};
+use super::{merge, source};
 use crate::error::BuildError;
-use crate::go::files::{built_from, go_files, is_go};
+use crate::go::files::{built_from, go_files};
 use crate::go::modules::{self, STANDARD, number};
 use crate::go::versions::Target;
-use crate::ports::changes::{Backport, Changes, Port, TestFile, Upstream as _, read, take_of};
+use crate::ports::changes::{Backport, Changes, Port, TestFile, read, take_of};
 use crate::ports::commits::Repositories;
 use crate::ports::text::Content;
 
@@ -36,15 +36,13 @@ pub(super) enum Method {
     Recipe,
     /// What the fixing release has changed in them is merged into the running version.
     Backport,
-    /// Its commits are merged into the running version.
-    Commits,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Candidate {
     pub(super) method: Method,
     pub(super) module: String,
-    version: Version,
+    pub(super) version: Version,
     /// The release before its change, unless that is the running one.
     before: Option<Version>,
     pub(super) options: Vec<String>,
@@ -55,15 +53,8 @@ pub(super) struct Candidate {
     /// The files whose content changes, or whose meaning does in a newer language.
     pub(super) files: Vec<FileChange>,
     pub(super) unlinked: Versions,
-    /// The test files of its own module that come with it.
-    pub(super) tests: Vec<TestFile>,
-    /// The release that has their helpers and their data.
-    pub(super) test_tree: PathBuf,
-    pub(super) has_commits: bool,
     /// Whether it has code from later releases than that of its fix.
     pub(super) has_repairs: bool,
-    /// Why it may lack a part of the fix after all.
-    pub(super) doubt: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,89 +78,6 @@ pub(super) struct FileChange {
 pub(super) type Compared = BTreeMap<(ModulePath, Option<String>, String), Vec<FileChange>>;
 
 impl Candidate {
-    /// The candidates for a fix, the best first, or why there is none. Sets `lacks_source` if a later attempt may find more.
-    /// `fixes` are all those of the program.
-    pub(super) fn all(
-        trees: &mut Trees<'_>,
-        compared: &mut Compared,
-        module: &str,
-        fix: &FixLocation,
-        fixes: &[(String, FixLocation)],
-        git: &mut Repositories,
-        lacks_source: &mut bool,
-    ) -> Result<Vec<Self>, String> {
-        let unchanged = format!(
-            "{module} {} changes no code that its advisory names, so a patch can't contain the fix; see the advisory",
-            fix.version
-        );
-        let shares_release = |(name, other): &&(String, FixLocation)| {
-            name == module && other.release.is_some() && other.release == fix.release
-        };
-        let others: Vec<_> = fixes.iter().filter(shares_release).map(|(_, other)| other).collect();
-        let module = if module == "stdlib" { STANDARD } else { module };
-        let picked = Self::pick(trees, module, fix, git);
-        let is_missing =
-            |result: &Result<_, BuildError>| result.as_ref().is_err_and(BuildError::may_be_transient);
-        if fix.recipe.is_some() {
-            *lacks_source = is_missing(&picked);
-            return picked.map(Vec::from_iter).map_err(|error| error.to_string());
-        }
-        let has_idle_commits = matches!(&picked, Ok(Some(picked)) if picked.files.is_empty());
-        // The candidates below report a release that can't be fetched.
-        if let Ok(Some(why)) = toolchain::as_fix(trees, compared, module, fix, has_idle_commits) {
-            return Err(why);
-        }
-        let upgrade = Self::upgrade(trees, compared, module, &fix.version, &fix.packages);
-        if matches!(&upgrade, Ok(Some(upgrade)) if upgrade.files.is_empty()) {
-            return Err(unchanged);
-        }
-        *lacks_source = is_missing(&picked);
-        let (picked, mut all) = (picked.unwrap_or_default(), Vec::new());
-        if let Some(span) = &Span::of(fix, fixes).filter(|_| module == STANDARD) {
-            let newest = Self::upgrade(trees, compared, module, &span.to.to_string(), &fix.packages);
-            all.push(newest);
-            match standard::ports(trees, compared, fix, span) {
-                Ok(ports) => {
-                    let [repaired, single] = ports.map(|ports| ports.into_iter().map(|port| Ok(Some(port))));
-                    all.extend(repaired.chain([upgrade]).chain(single));
-                }
-                Err(error) => all.extend([upgrade, Err(error)]),
-            }
-        } else {
-            let backport = Self::backport(trees, compared, module, fix);
-            let both = upgrade.iter().flatten().zip(backport.iter().flatten()).next();
-            let plain = both.and_then(|(upgrade, last)| upgrade.without_earlier_methods(last, fix));
-            let mut ports = [upgrade, backport.map(|found| found.filter(|found| found.has_fix(fix)))];
-            // Several releases of a module seldom go live. The named functions show that the last one has the fix.
-            if !fix.functions.is_empty() {
-                ports.reverse();
-            }
-            let smallest = ports.iter().flatten().flatten().next();
-            let mut linked = picked.or_else(|| smallest?.announced(trees, fix, git));
-            if fix.functions.is_empty() {
-                linked = linked.map(|linked| linked.compared_with(smallest));
-            } else if let Some(commits) = linked.take() {
-                all.extend(commits.as_released(trees, compared, fix));
-            }
-            all.push(Ok(linked.take_if(|linked| linked.doubt.is_none())));
-            let reached = smallest.map_or(Ok(None), |port| port.reached(trees, fix));
-            let own =
-                reached.iter().flatten().next().or(smallest).and_then(|port| port.without(&others, fix));
-            all.extend(ports.into_iter().chain([reached, Ok(own), Ok(plain)]));
-            if !fix.packages.is_empty() {
-                all.push(Self::upgrade(trees, compared, module, &fix.version, &BTreeSet::new()));
-            }
-            all.push(Ok(linked));
-        }
-        *lacks_source |= all.iter().any(is_missing);
-        let why = all.iter().find_map(|result| result.as_ref().err()).map(ToString::to_string);
-        let found: Vec<_> =
-            all.into_iter().flatten().flatten().filter(|found| !found.files.is_empty()).collect();
-        let elsewhere =
-            || format!("its fix can't be distinguished from the other changes up to version {}", fix.version);
-        if found.is_empty() { Err(why.unwrap_or_else(elsewhere)) } else { Ok(found) }
-    }
-
     /// The start of a recipe that takes the same files of its own module.
     pub(super) fn draft(&self, running: &str) -> Option<Take> {
         let before = self.before.clone().or(number(&self.module, running).ok())?;
@@ -179,14 +87,19 @@ impl Candidate {
             .then(|| take_of(releases, files.map(|file| &file.path)))
     }
 
+    /// The change of a recipe or of linked commits, and the test files that come with it.
     fn pick(
         trees: &mut Trees<'_>,
         module: &str,
         fix: &FixLocation,
         git: &mut Repositories,
-    ) -> Result<Option<Self>, BuildError> {
+    ) -> Result<Option<(Self, Vec<TestFile>)>, BuildError> {
+        // Commits may name the project's advisory, which matters only if nothing else locates the fix.
+        let announced =
+            fix.announcement.iter().filter(|_| fix.commits.is_empty() && fix.functions.is_empty());
+        let links: Vec<_> = announced.cloned().map(FixLink::Review).chain(fix.commits.clone()).collect();
         let upstream = &mut Module(trees, module);
-        let (Backport { changes, mut tests }, newest) = match (&fix.recipe, &fix.release) {
+        let (Backport { changes, tests }, newest) = match (&fix.recipe, &fix.release) {
             (Some(recipe), _) => {
                 let releases = recipe.takes.iter().flat_map(|take| &take.releases);
                 let newest = releases.flat_map(|releases| number(module, &releases.to)).max();
@@ -196,24 +109,18 @@ impl Candidate {
                 };
                 (port?.of_recipe(recipe, git)?, newest)
             }
-            (None, Some(release)) if !fix.commits.is_empty() => {
-                (Port::new(upstream)?.of_commits(&fix.commits, release, git)?, number(module, release).ok())
+            (None, Some(release)) if !links.is_empty() => {
+                (Port::new(upstream)?.of_commits(&links, release, git)?, number(module, release).ok())
             }
             _ => return Ok(None),
         };
-        let takes = || fix.recipe.iter().flat_map(|recipe| &recipe.takes);
-        let directories = changes.keys().filter_map(|path| path.parent()).collect();
-        for whole in takes().filter(|take| take.files.is_empty()).flat_map(|take| &take.releases) {
-            let sides = [upstream.tree(Some(&whole.from))?, upstream.tree(Some(&whole.to))?];
-            tests.extend(testing::between(&sides, &directories));
-        }
         // That release decides the version of the language, and knows the new settings.
         let versions = newest.map(|version| (module.to_owned(), modules::spelt(module, &version)));
         let tree = trees.tree(module, &versions.into_iter().collect())?;
         let (files, version) = (picked(trees, module, &tree, changes), number(module, &fix.version)?);
         let hook = fix.recipe.as_ref().and_then(|recipe| recipe.hook());
-        Ok(Some(Self {
-            method: if fix.recipe.is_some() { Method::Recipe } else { Method::Commits },
+        let picked = Self {
+            method: Method::Recipe,
             module: module.to_owned(),
             packages: files.iter().map(|file| (file.owner.clone(), version.clone())).collect(),
             version,
@@ -222,15 +129,12 @@ impl Candidate {
             hook: hook.map(|(directory, name)| (directory.into(), name.to_owned())),
             files,
             unlinked: Versions::new(),
-            tests,
-            test_tree: tree,
-            has_commits: fix.recipe.is_none() || takes().any(|take| take.commit.is_some()),
             has_repairs: false,
-            doubt: None,
-        }))
+        };
+        Ok(Some((picked, tests)))
     }
 
-    fn upgrade(
+    pub(super) fn upgrade(
         trees: &mut Trees<'_>,
         compared: &mut Compared,
         module: &str,
@@ -243,20 +147,6 @@ impl Candidate {
             return Ok(None);
         }
         Self::between(trees, compared, module, None, &to, named).map(Some)
-    }
-
-    fn backport(
-        trees: &mut Trees<'_>,
-        compared: &mut Compared,
-        module: &str,
-        fix: &FixLocation,
-    ) -> Result<Option<Self>, BuildError> {
-        let Some(release) = &fix.release else { return Ok(None) };
-        let (release, running) = (number(module, release)?, number(module, &trees.running(module)?)?);
-        let Some(before) = modules::previous(module, &release)?.filter(|before| *before > running) else {
-            return Ok(None);
-        };
-        Self::between(trees, compared, module, Some(&before), &release, &fix.packages).map(Some)
     }
 
     /// An advisory may name a later release than the one that made the fix.
@@ -293,14 +183,6 @@ impl Candidate {
                 packages.insert(package, number(module, version)?);
             }
         }
-        // The tests of the packages that an advisory names are those of its fix.
-        let own = files.iter().filter(|file| file.owner.0 == module && file.old != file.new);
-        let is_named = |file: &&FileChange| named.contains(&file.package);
-        let has_named = own.clone().any(|file| is_named(&file));
-        let directories =
-            own.filter(|file| !has_named || is_named(file)).map(|file| &*file.owner.1).collect();
-        let sides = [trees.tree(module, &before)?, trees.tree(module, &after)?];
-        let (tests, [_, test_tree]) = (testing::between(&sides, &directories), sides);
         let method = if from.is_some() { Method::Backport } else { Method::Upgrade };
         Ok(Self {
             method,
@@ -312,11 +194,7 @@ impl Candidate {
             packages,
             files,
             unlinked,
-            tests,
-            test_tree,
-            has_commits: false,
             has_repairs: false,
-            doubt: None,
         })
     }
 
@@ -351,12 +229,13 @@ fn changes(
         [trees.tree(module, &Versions::new())?, trees.tree(module, before)?, trees.tree(module, after)?];
     let target = Target::new(&trees.recipe, module, trees.source, sides.each_ref().map(PathBuf::as_path))?;
     let names = &built_from(&sides[1].join(directory), false) | &built_from(&sides[2].join(directory), false);
-    let is_built = |path: &PathBuf| {
-        let is_of_subpackage = is_go(path) && path.parent() != Some(directory);
-        !is_of_subpackage && !source::is_foreign(path) && target.has(path)
-    };
     let mut files = Vec::new();
-    for path in names.iter().map(|name| directory.join(name)).filter(is_built) {
+    for path in names
+        .iter()
+        .filter(|name| is_built(name))
+        .map(|name| directory.join(name))
+        .filter(|path| target.has(path))
+    {
         let [old, new] = [&sides[1], &sides[2]].map(|tree| read(tree, &path));
         if old != new || target.changes_meaning(&path) {
             let running = if sides[0] == sides[1] { old.clone() } else { read(&sides[0], &path) };
@@ -392,9 +271,7 @@ impl FileChange {
         tree: &Path,
         [running, old, new]: [Content; 3],
     ) -> Self {
-        let (module, directory) = &owner;
-        let import = Path::new(if module == STANDARD { "" } else { module }).join(directory);
-        let import = import.to_string_lossy().trim_end_matches('/').to_owned();
+        let import = import(&owner.0, &owner.1);
         let package = if trees.recipe.info.package() == Some(&import) { "main".to_owned() } else { import };
         let [old_text, new_text] =
             [&old, &new].map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()));

@@ -8,13 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use semver::Version;
 
 use super::candidate::{Candidate, FileChange, Method};
-use super::hooks;
-use super::trees::{ModulePath, Trees, Versions};
+use super::reach::Keys;
+use super::trees::{Edited, ModulePath, Trees, Versions};
+use super::{hooks, testing};
 use crate::error::{BuildError, PortError};
+use crate::go::files::is_go;
 use crate::go::modules::{STANDARD, spelt};
 use crate::go::requirements::{component, raise};
 use crate::go::versions::Target;
 use crate::module_fix::ModuleFix;
+use crate::ports::changes::read;
 use crate::ports::text::Content;
 
 /// The new content of each file, with the last change that went into it.
@@ -43,12 +46,21 @@ impl Merger {
         self.files(candidates).map(drop)
     }
 
+    pub(super) fn edited(&mut self, candidates: &[&Candidate]) -> Result<Edited, BuildError> {
+        Ok(self.files(candidates)?.into_iter().map(|(path, (content, _))| (path, content)).collect())
+    }
+
+    /// `without` has declarations that stay as some versions have them.
     pub(super) fn fix(
         &mut self,
         trees: &mut Trees<'_>,
         candidates: &[&Candidate],
+        without: Option<(&Keys, &Versions)>,
     ) -> Result<ModuleFix, BuildError> {
-        let (mut fix, files) = (ModuleFix::default(), self.files(candidates)?);
+        let (mut fix, mut files) = (ModuleFix::default(), self.files(candidates)?);
+        if let Some((keys, versions)) = without {
+            revert(&mut files, trees, keys, versions)?;
+        }
         for ((module, path), (content, last)) in &files {
             let running = trees.tree(module, &Versions::new())?;
             let target = Target::new(&trees.recipe, module, trees.source, [&running, &running, &last.tree])?;
@@ -117,6 +129,28 @@ impl Merger {
         }
         Ok(files)
     }
+}
+
+fn revert(
+    files: &mut Files<'_>,
+    trees: &mut Trees<'_>,
+    keys: &Keys,
+    versions: &Versions,
+) -> Result<(), BuildError> {
+    for (owner, keys) in keys {
+        let tree = trees.tree(&owner.0, versions)?;
+        let own: Vec<_> = files
+            .values_mut()
+            .filter(|(content, file)| file.owner == *owner && is_go(&file.path) && content.is_some())
+            .collect();
+        let text = |side: &Content| String::from_utf8_lossy(side.as_deref().unwrap_or_default()).into_owned();
+        let texts: Vec<_> =
+            own.iter().map(|(content, file)| [&read(&tree, &file.path), content].map(text)).collect();
+        for ((content, _), text) in own.into_iter().zip(testing::reverted(&texts, keys)) {
+            *content = Some(text.into_bytes().into());
+        }
+    }
+    Ok(())
 }
 
 /// The package that has the hooks, and their names.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::source::{declared, words};
+use super::source::{declared, opaque_length, words};
 
 const KEYWORDS: [&str; 4] = ["func ", "type ", "var ", "const "];
 
@@ -114,23 +114,7 @@ pub(super) fn bare(mut text: &str) -> String {
     let mut code = String::new();
     while let Some(at) = text.find(['/', '"', '`', '\'']) {
         code.extend([&text[..at], " "]);
-        let rest = &text[at + 1..];
-        let after = |end: &str| rest.split_once(end).unwrap_or_default().1;
-        text = match text.as_bytes()[at] {
-            b'/' if rest.starts_with('/') => after("\n"),
-            b'/' if rest.starts_with('*') => after("*/"),
-            b'/' => rest,
-            b'`' => after("`"),
-            quote => {
-                let mut is_escaped = false;
-                let end = rest.bytes().position(|byte| {
-                    let ends = !is_escaped && byte == quote;
-                    is_escaped = !is_escaped && byte == b'\\';
-                    ends
-                });
-                end.map_or("", |end| &rest[end + 1..])
-            }
-        };
+        text = &text[at + opaque_length(&text[at..]).max(1)..];
     }
     code + text
 }

@@ -1,92 +1,170 @@
-//! Finds the files of a package that its vulnerable and its changed declarations refer to, directly or not.
+//! Finds the declarations that some functions reach, without type information.
 //!
-//! Declarations are matched by their names alone, so the result errs towards too many.
+//! A name reaches its declaration. A selector reaches the methods of that name in the same package, those of reached types,
+//! and all others if a reached interface has it. Startup code is reached if it uses a reached variable. So the result errs
+//! towards too many. It misses a function that other code has stored in a field or a variable, and calls by reflection.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
-use suture_advisory::incoming::FixLocation;
+use super::code::{Item, Key, Kind, Package};
+use super::outline::is_exported;
+use super::trees::ModulePath;
 
-use super::source::{declarations, declared, words};
+/// The standard library calls methods whose names begin like this on the values that it is given.
+const CALLED_BACK: &str =
+    "Close Error Len Less Marshal Read RoundTrip ServeHTTP String Swap Unmarshal Unwrap Write";
 
-/// A source file, and the names of its changed declarations.
-pub(super) struct File {
-    pub(super) text: String,
-    pub(super) changed: BTreeSet<String>,
+/// Declarations by their packages.
+pub(super) type Keys = BTreeMap<ModulePath, BTreeSet<Key>>;
+
+/// One version of some packages.
+pub(super) trait Packages {
+    /// The package with an import path, unless it is out of scope.
+    fn resolve(&mut self, import: &str) -> Option<ModulePath>;
+    fn load(&mut self, owner: &ModulePath) -> Rc<Package>;
 }
 
-struct Declaration<'a> {
-    file: usize,
-    names: Vec<&'a str>,
-    uses: BTreeSet<&'a str>,
-    is_vulnerable: bool,
-    is_changed: bool,
+#[derive(Default)]
+pub(super) struct Reach {
+    pub(super) keys: Keys,
+    /// The words in the reached code, apart from types.
+    pub(super) words: BTreeSet<String>,
+    /// Whether it leaves out dependencies, because a release changes too many.
+    pub(super) is_partial: bool,
+    /// Its selectors in each package.
+    selectors: BTreeMap<ModulePath, BTreeSet<String>>,
+    /// The methods of its interfaces.
+    required: BTreeSet<String>,
 }
 
-/// The reached files. `None` if no vulnerable function leads to a change, because the fix then lies elsewhere.
-pub(super) fn files<'a>(all: &'a [File], fix: &FixLocation) -> Option<Vec<&'a File>> {
-    let mut found = Vec::new();
-    for (file, File { text, changed }) in all.iter().enumerate() {
-        for lines in declarations(text) {
-            let names = declared(&lines);
-            let receiver = lines[0].strip_prefix("func (").and_then(|rest| rest.split(')').next());
-            let is_of_named_type = fix.receivers.is_empty()
-                || receiver.is_none_or(|receiver| words(receiver).any(|word| fix.receivers.contains(word)));
-            let mut uses: Vec<_> = lines.iter().flat_map(|line| words(line)).collect();
-            if let Some(own) = uses.iter().position(|word| names.first() == Some(word)) {
-                uses.remove(own);
+fn plain(name: &str) -> Key {
+    Key { name: name.to_owned(), ..Key::default() }
+}
+
+impl Reach {
+    pub(super) fn from(mut pending: Keys, packages: &mut dyn Packages) -> Self {
+        let (mut reach, mut resolved) = (Self::default(), BTreeMap::new());
+        while let Some((owner, keys)) = pending.pop_first() {
+            for (path, name) in reach.add(&owner, &packages.load(&owner), keys) {
+                if let Some(other) = resolved.entry(path).or_insert_with_key(|path| packages.resolve(path)) {
+                    pending.entry(other.clone()).or_default().insert(plain(&name));
+                }
             }
-            found.push(Declaration {
-                file,
-                uses: uses.into_iter().collect(),
-                is_vulnerable: is_of_named_type && names.iter().any(|name| fix.functions.contains(*name)),
-                is_changed: names.iter().any(|name| changed.contains(*name)),
-                names,
-            });
+            if pending.is_empty() {
+                let implied =
+                    |owner: &ModulePath| (owner.clone(), reach.implied(owner, &packages.load(owner)));
+                pending = reach.keys.keys().map(implied).filter(|(_, keys)| !keys.is_empty()).collect();
+            }
         }
+        reach
     }
-    reached(&found, |one| one.is_vulnerable).iter().find(|one| one.is_changed)?;
-    // An `init` may put another package's function into a variable that the others call.
-    let reached = reached(&found, |one| one.is_vulnerable || one.is_changed || one.names == ["init"]);
-    Some(reached.iter().map(|one| one.file).collect::<BTreeSet<_>>().into_iter().map(|at| &all[at]).collect())
+
+    /// Whether the code in a package uses a field or a variable with this name.
+    pub(super) fn reads(&self, owner: &ModulePath, name: &str) -> bool {
+        self.selectors
+            .get(owner)
+            .is_some_and(|all| all.contains(name) || self.keys[owner].contains(&plain(name)))
+    }
+
+    /// Follows names within a package, and returns those of other packages.
+    fn add(
+        &mut self,
+        owner: &ModulePath,
+        package: &Package,
+        mut pending: BTreeSet<Key>,
+    ) -> BTreeSet<(String, String)> {
+        let (known, mut imported) = (self.keys.entry(owner.clone()).or_default(), BTreeSet::new());
+        let selectors = self.selectors.entry(owner.clone()).or_default();
+        while let Some(key) = pending.pop_first() {
+            let items = if known.insert(key.clone()) { package.get(&key) } else { &[] };
+            for item in items {
+                let names = item.names.iter().filter(|name| !is_startup(name)).map(|name| plain(name));
+                pending.extend(names.filter(|key| package.items.contains_key(key)));
+                imported.extend(item.imported.iter().cloned());
+                self.required.extend(item.required.iter().cloned());
+                if item.kind != Kind::Type {
+                    selectors.extend(item.selectors.iter().cloned());
+                    self.words.extend(item.words().cloned());
+                }
+            }
+        }
+        imported
+    }
+
+    /// The further methods and startup code of a reached package that the code so far reaches.
+    pub(super) fn implied(&self, owner: &ModulePath, package: &Package) -> BTreeSet<Key> {
+        let (known, selectors) = (&self.keys[owner], &self.selectors[owner]);
+        let is_variable =
+            |key: Key| known.contains(&key) && package.get(&key).iter().any(|item| item.kind == Kind::Value);
+        let is_reached = |item: &&Rc<Item>| {
+            let Key { name, receiver } = &item.key;
+            if receiver.is_empty() {
+                let callees = item.names.iter().flat_map(|name| package.get(&plain(name)));
+                let mut names = item.names.iter().chain(callees.flat_map(|callee| &callee.names));
+                return is_startup(name)
+                    && item.kind == Kind::Function
+                    && names.any(|name| is_variable(plain(name)));
+            }
+            let is_called = || {
+                self.words.contains(name)
+                    || !is_exported(receiver)
+                    || CALLED_BACK.split(' ').any(|start| name.starts_with(start))
+            };
+            selectors.contains(name)
+                || self.required.contains(name) && self.words.contains(name)
+                || is_exported(name) && known.contains(&plain(receiver)) && is_called()
+        };
+        let unknown =
+            package.items.iter().filter(|(key, _)| !known.contains(key)).flat_map(|(_, items)| items);
+        unknown.filter(is_reached).map(|item| item.key.clone()).collect()
+    }
 }
 
-fn reached<'d, 'a>(
-    all: &'d [Declaration<'a>],
-    is_root: fn(&Declaration<'_>) -> bool,
-) -> Vec<&'d Declaration<'a>> {
-    let (mut found, mut rest): (Vec<_>, Vec<_>) = all.iter().partition(|one| is_root(one));
-    let mut next = 0;
-    while next < found.len() {
-        let used: BTreeSet<_> = found[next..].iter().flat_map(|one| &one.uses).collect();
-        next = found.len();
-        found.extend(
-            rest.extract_if(.., |one| one.names.iter().any(|name| *name != "_" && used.contains(name))),
-        );
-    }
-    found
+/// No code can refer to these.
+fn is_startup(name: &str) -> bool {
+    ["init", "_"].contains(&name)
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::code::parse;
     use super::*;
 
+    /// The packages `a` and `b`.
+    impl Packages for [&str; 2] {
+        fn resolve(&mut self, import: &str) -> Option<ModulePath> {
+            Some((import.into(), "".into()))
+        }
+
+        fn load(&mut self, (name, _): &ModulePath) -> Rc<Package> {
+            Rc::new(Package::new([("".into(), parse(self[usize::from(name == "b")]))].into()))
+        }
+    }
+
+    fn reached(mut texts: [&str; 2]) -> String {
+        let reach = Reach::from([(("a".into(), "".into()), [plain("F")].into())].into(), &mut texts);
+        reach.keys.values().flatten().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+    }
+
     #[test]
-    fn a_namesake_of_another_type_is_not_reached() {
-        let texts = [
-            "func (g Gate) Open() { check() }",
-            "func check() { limit() }",
-            "func limit() {}",
-            "func (d Door) Open() { paint() }\nfunc paint() {}",
-        ];
-        let fix = FixLocation {
-            functions: ["Open".to_owned()].into(),
-            receivers: ["Gate".to_owned()].into(),
-            ..FixLocation::default()
-        };
-        let count = |changed: &str| {
-            let all = texts.map(|text| File { text: text.to_owned(), changed: [changed.to_owned()].into() });
-            files(&all, &fix).map(|found| found.len())
-        };
-        assert_eq!(["check", "paint"].map(count), [Some(3), None]);
+    fn a_method_of_another_package_needs_its_type_or_an_interface() {
+        let other = "type T int; func New() T; func (T) Go() { limit }; func (U) Go() {}; const limit = 1; func own() {}";
+        assert_eq!(reached(["import \"b\"; func F() { b.T.Go(); own() }", other]), "F T.Go T limit");
+        assert!(reached(["import \"b\"; func F(g interface{ Go() }) { g.Go(b.T) }", other]).contains("U.Go"));
+    }
+
+    #[test]
+    fn startup_code_and_callbacks_are_reached_without_a_call() {
+        let text = "func F() { copy(r{}, n) }; type r int; func (r) Next() {}; func (r) own() {}; var n, m int; func init() { n = 1 }";
+        assert_eq!(reached([text, ""]), "F r.Next init n r");
+        assert_eq!(reached([&text.replace("n = 1", "m = 1"), ""]), "F r.Next n r");
+    }
+
+    #[test]
+    #[should_panic(expected = "check")]
+    fn expected_failure_a_stored_function_is_reached() {
+        let text = "func F(g G) { g.test() }; func New() G { return G{check} }; func check() {}";
+        assert_eq!(reached([text, ""]), "F check");
     }
 }

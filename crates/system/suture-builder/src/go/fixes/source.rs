@@ -6,6 +6,8 @@ use std::path::Path;
 
 use memchr::memmem;
 
+pub(super) use crate::go::suite::{is_in_word, opaque_length, words};
+
 /// The suffixes of file names for other systems and processors.
 const FOREIGN: &str = "aix android darwin dragonfly freebsd illumos ios js netbsd openbsd plan9 solaris wasip1 windows zos \
     386 arm arm64 loong64 mips mips64 mips64le mipsle ppc64 ppc64le riscv64 s390x wasm";
@@ -16,14 +18,6 @@ pub(super) fn is_foreign(file: &Path) -> bool {
     let stem = name.strip_suffix(".go").or(name.strip_suffix(".s")).unwrap_or_default();
     let suffix = stem.strip_suffix("_amd64").unwrap_or(stem).rsplit_once('_');
     suffix.is_some_and(|(_, suffix)| FOREIGN.split(' ').any(|foreign| foreign == suffix))
-}
-
-fn is_in_word(letter: char) -> bool {
-    letter.is_alphanumeric() || letter == '_'
-}
-
-pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|letter| !is_in_word(letter)).filter(|word| !word.is_empty())
 }
 
 /// The quoted texts up to the end of the imports.

@@ -3,23 +3,34 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use semver::Version;
 use suture_advisory::recipe::Releases;
 
+use super::code::{self, Items, Package};
 use super::source;
 use crate::error::{BuildError, GoError};
 use crate::go::files::{built_from, go_files, has_go_files, is_go, is_test};
-use crate::go::modules::{Linked, STANDARD, fetch, is_path, number, spelt};
+use crate::go::modules::{Linked, STANDARD, fetch, is_path, number, releases, spelt};
 use crate::go::recipe::Recipe;
 use crate::go::requirements::GoMods;
 use crate::go::versions::ModuleChange;
 use crate::ports::changes::{Changes, Upstream, differing};
+use crate::ports::text::Content;
 
 /// The modules that have another version than in the program.
 pub(super) type Versions = BTreeMap<String, String>;
 /// A module, and a directory or a file in it.
 pub(super) type ModulePath = (String, PathBuf);
+
+/// The new content of the files that a port changes.
+pub(super) type Edited = BTreeMap<ModulePath, Content>;
+
+pub(super) fn import(module: &str, directory: &Path) -> String {
+    let path = Path::new(if module == STANDARD { "" } else { module }).join(directory);
+    path.to_string_lossy().trim_end_matches('/').to_owned()
+}
 
 /// A port replaces this table by unlisted settings.
 const SETTINGS: &str = "internal/godebugs";
@@ -35,6 +46,11 @@ pub(super) struct Trees<'a> {
     requirements: BTreeMap<(String, Version), (Versions, Versions)>,
     go_mods: GoMods,
     imports: BTreeMap<PathBuf, BTreeSet<String>>,
+    releases: BTreeMap<String, Vec<Version>>,
+    scopes: BTreeMap<(BTreeSet<String>, Versions), BTreeSet<ModulePath>>,
+    /// The declarations in each directory, and in each file by its digest.
+    packages: BTreeMap<PathBuf, Rc<Package>>,
+    parsed: BTreeMap<u64, Items>,
 }
 
 /// The trees of one module.
@@ -54,6 +70,11 @@ impl Upstream for Module<'_, '_> {
         let trees = [self.tree(Some(&releases.from))?, self.tree(Some(&releases.to))?];
         Ok(differing(&trees, &built_from(&trees[0], true) | &built_from(&trees[1], true)))
     }
+}
+
+/// Whether a file below the directory of a package may be a part of it.
+pub(super) fn is_built(file: &Path) -> bool {
+    (!is_go(file) || file.iter().count() == 1) && !source::is_foreign(file)
 }
 
 fn limit<'m>(modules: impl ExactSizeIterator<Item = &'m String>) -> Result<(), GoError> {
@@ -78,6 +99,10 @@ impl<'a> Trees<'a> {
             requirements: BTreeMap::new(),
             go_mods: GoMods::default(),
             imports: BTreeMap::new(),
+            releases: BTreeMap::new(),
+            scopes: BTreeMap::new(),
+            packages: BTreeMap::new(),
+            parsed: BTreeMap::new(),
         }
     }
 
@@ -97,6 +122,75 @@ impl<'a> Trees<'a> {
             self.fetched.insert(key.clone(), fetch(module, &key.1)?);
         }
         Ok(self.fetched[&key].clone())
+    }
+
+    /// The stable releases of a module that has this version. Of Go, only the one before it in its line is known.
+    pub(super) fn releases(&mut self, module: &str, version: &Version) -> Result<Vec<Version>, GoError> {
+        if module == STANDARD {
+            return Ok(Vec::from_iter(
+                version.patch.checked_sub(1).map(|patch| Version::new(1, version.minor, patch)),
+            ));
+        } else if !self.releases.contains_key(module) {
+            self.releases.insert(module.to_owned(), releases(module, version)?);
+        }
+        Ok(self.releases[module].clone())
+    }
+
+    /// The last stable release before a version, if it is later than the running one.
+    pub(super) fn previous(&mut self, module: &str, version: &Version) -> Result<Option<Version>, GoError> {
+        let running = number(module, &self.running(module)?)?;
+        // The first release of a line descends from the start of the line before, whose point releases may have the fix too.
+        let is_ancestor = |other: &Version| {
+            other.patch == 0 || (other.major, other.minor) == (version.major, version.minor)
+        };
+        Ok(self
+            .releases(module, version)?
+            .into_iter()
+            .filter(|other| *other > running && other < version && is_ancestor(other))
+            .max())
+    }
+
+    /// The declarations of a package.
+    pub(super) fn code(
+        &mut self,
+        (module, inner): &ModulePath,
+        versions: &Versions,
+    ) -> Result<Rc<Package>, BuildError> {
+        let directory = self.tree(module, versions)?.join(inner);
+        if !self.packages.contains_key(&directory) {
+            let mut files = BTreeMap::new();
+            for file in built_from(&directory, false).into_iter().filter(|file| is_built(file)) {
+                let content =
+                    fs::read(directory.join(&file)).map_err(BuildError::doing("reading a release"))?;
+                files.insert(file.clone(), self.parse(&file, &content));
+            }
+            self.packages.insert(directory.clone(), Rc::new(Package::new(files)));
+        }
+        Ok(Rc::clone(&self.packages[&directory]))
+    }
+
+    /// The same for the running version with a port.
+    pub(super) fn edited(&mut self, owner: &ModulePath, port: &Edited) -> Result<Rc<Package>, BuildError> {
+        let (running, mut files) = (self.code(owner, &Versions::new())?, None);
+        for ((_, path), content) in port.iter().filter(|((module, _), _)| *module == owner.0) {
+            if let Some(file) = path.strip_prefix(&owner.1).ok().filter(|file| is_built(file)) {
+                let items = content.as_ref().map(|content| self.parse(file, content));
+                files
+                    .get_or_insert_with(|| running.files.clone())
+                    .insert(file.to_owned(), items.unwrap_or_default());
+            }
+        }
+        Ok(files.map_or(running, |files| Rc::new(Package::new(files))))
+    }
+
+    fn parse(&mut self, file: &Path, content: &[u8]) -> Items {
+        if !is_go(file) {
+            return vec![code::other_file(content)];
+        }
+        self.parsed
+            .entry(code::digest(content))
+            .or_insert_with(|| code::parse(&String::from_utf8_lossy(content)))
+            .clone()
     }
 
     /// The versions that a release requires of the linked modules, and of the others. Many fixes share a release.
@@ -124,6 +218,19 @@ impl<'a> Trees<'a> {
         named: &BTreeSet<String>,
         versions: &Versions,
     ) -> Result<BTreeSet<ModulePath>, BuildError> {
+        let key = (named.clone(), versions.clone());
+        if !self.scopes.contains_key(&key) {
+            let scope = self.find_scope(named, versions)?;
+            self.scopes.insert(key.clone(), scope);
+        }
+        Ok(self.scopes[&key].clone())
+    }
+
+    fn find_scope(
+        &mut self,
+        named: &BTreeSet<String>,
+        versions: &Versions,
+    ) -> Result<BTreeSet<ModulePath>, BuildError> {
         let mut roots: Vec<_> =
             named.iter().map(|path| self.resolve(path, versions)).collect::<Result<_, _>>()?;
         // An advisory of the standard library names the packages of all lines of Go, also those that this line lacks.
@@ -147,17 +254,6 @@ impl<'a> Trees<'a> {
             }
         }
         Ok(all)
-    }
-
-    /// The packages of modules among these, and all that they import. `None` if there is C code among them.
-    pub(super) fn with_imports(
-        &mut self,
-        paths: &BTreeSet<String>,
-        versions: &Versions,
-    ) -> Result<Option<BTreeSet<ModulePath>>, BuildError> {
-        let roots = paths.iter().filter_map(|path| self.resolve(path, versions).transpose());
-        let roots = roots.collect::<Result<_, _>>()?;
-        Ok(self.imported_without_c(roots, versions)?.filter(|_| !paths.contains("C")))
     }
 
     fn imported_without_c(
@@ -218,8 +314,9 @@ impl<'a> Trees<'a> {
         Ok(found)
     }
 
-    fn resolve(&mut self, import: &str, versions: &Versions) -> Result<Option<ModulePath>, BuildError> {
-        let places: Vec<ModulePath> = if versions.contains_key(STANDARD) {
+    /// Where the package with an import path may be.
+    pub(super) fn places(&self, import: &str, versions: &Versions) -> Vec<ModulePath> {
+        if versions.contains_key(STANDARD) {
             ["", "vendor"].map(|top| (STANDARD.to_owned(), Path::new(top).join(import))).into()
         } else {
             let inside = |top: &Path| {
@@ -227,8 +324,11 @@ impl<'a> Trees<'a> {
                 Some((module.clone(), Path::new(import).strip_prefix(top).ok()?.to_owned()))
             };
             Path::new(import).ancestors().filter_map(inside).collect()
-        };
-        for (module, inner) in places.into_iter().filter(|_| is_path(import)) {
+        }
+    }
+
+    fn resolve(&mut self, import: &str, versions: &Versions) -> Result<Option<ModulePath>, BuildError> {
+        for (module, inner) in self.places(import, versions).into_iter().filter(|_| is_path(import)) {
             if has_go_files(&self.tree(&module, versions)?.join(&inner)) {
                 return Ok(Some((module, inner)));
             }

@@ -1,47 +1,41 @@
 //! The [`Ports`] of a jar from a Maven repository.
 
+mod reference;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use std::time::Instant;
 
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, Take};
-use suture_classes::graft::{changed_behaviour, changed_sources};
+use suture_classes::graft::changed_sources;
 use suture_classes::jar::Jar;
+use suture_classes::reach::Methods;
 use suture_delta::report::Report;
+use suture_search::Search;
 use suture_text::page::counted;
 
+use self::reference::{Published, Reference};
 use super::rebuild::{Rebuilder, diff};
 use super::sources::Sources;
 use super::{Coordinates, junit};
 use crate::error::{BuildError, PortError};
 use crate::package::{Origins, Release};
 use crate::ports::blame::{self, Complaint, Match, Place};
-use crate::ports::changes::{Backport, Changes, Port, TestFile, Upstream as _, differing, take_of};
+use crate::ports::changes::{Changes, Port, TestFile, Upstream as _, differing, take_of};
 use crate::ports::commits::Repositories;
-use crate::ports::search::Search;
-use crate::ports::testing::{Outcomes, Test};
+use crate::ports::judge::{Doubt, Role, Source, Test};
+use crate::ports::testing::Outcomes;
 use crate::ports::text::Merges;
-use crate::ports::{FixState, Ports, Trial, left_out};
+use crate::ports::{FixState, Ports, Trial, reason};
 use crate::{ModuleFix, Pair};
 
-/// A change of the running source that contains a whole fix.
+/// A change of the running source that may contain a whole fix.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     changes: Changes,
     options: Vec<String>,
-    tests: Vec<TestFile>,
-    /// Why it may lack a part of the fix after all.
-    doubt: Option<String>,
-}
-
-/// What is known about the changes of one release, even if they can't be ported.
-#[derive(Default)]
-struct Known {
-    /// The start of a recipe.
-    draft: Option<Take>,
-    /// The files in which it changes methods.
-    behaviour: Option<Changes>,
 }
 
 /// Why a source gave no candidate.
@@ -51,13 +45,27 @@ struct Missing {
     may_be_transient: bool,
 }
 
+/// What is known about one fix before any build.
+struct Fix {
+    reference: Result<Reference, Missing>,
+    /// The change of its recipe or its commits.
+    picked: Changes,
+    tests: Vec<Test>,
+    missing: Vec<Missing>,
+    draft: Option<Take>,
+}
+
 /// The fixes of one jar.
 pub struct JarFixes {
     rebuilder: Rebuilder,
     merges: Merges,
+    locations: Vec<FixLocation>,
     candidates: Vec<Candidate>,
-    /// For each fix, why a source gave no candidate, and the start of a recipe.
-    notes: Vec<(Vec<Missing>, Option<Take>)>,
+    fixes: Vec<Fix>,
+    suites: Vec<TestFile>,
+    published: Published,
+    /// The methods of the jar with some changes, unless they don't compile.
+    compiled: BTreeMap<Changes, Option<Rc<Methods>>>,
     search: Search,
 }
 
@@ -66,46 +74,88 @@ impl JarFixes {
     pub fn fetch(
         coordinates: Coordinates,
         running: Option<Vec<u8>>,
-        fixes: &[FixLocation],
+        locations: &[FixLocation],
         on_step: &mut dyn FnMut(&str),
     ) -> Result<Self, BuildError> {
         on_step(&format!("fetching the sources of {coordinates}"));
         let (mut rebuilder, mut git) = (Rebuilder::new(coordinates, running)?, Repositories::default());
-        let (sources, mut options, mut notes) = (&mut rebuilder.sources, Vec::new(), Vec::new());
-        let mut releases = BTreeMap::new();
-        for fix in fixes {
-            let (mut results, mut draft) = (Vec::new(), None);
-            let candidate = |doubt| {
-                move |Backport { changes, tests }| Candidate { changes, options: fix.options(), tests, doubt }
+        let (sources, mut options, mut fixes) = (&mut rebuilder.sources, Vec::new(), Vec::new());
+        let (mut releases, mut suites, mut published) = (BTreeMap::new(), Vec::new(), Published::default());
+        for fix in locations {
+            let picked = match (&fix.recipe, &fix.release) {
+                (Some(recipe), _) => Some(Port::new(sources)?.of_recipe(recipe, &mut git)),
+                (None, Some(release)) if !fix.commits.is_empty() => {
+                    Some(Port::new(sources)?.of_commits(&fix.commits, release, &mut git))
+                }
+                _ => None,
             };
-            if let Some(recipe) = &fix.recipe {
-                results
-                    .push(tolerated(Port::new(sources)?.of_recipe(recipe, &mut git))?.map(candidate(None)));
-            } else if let Some(release) = &fix.release {
+            let (picked, mut tests) = (picked.map(tolerated).transpose()?, Vec::new());
+            for file in picked.iter().flatten().flat_map(|port| &port.tests) {
+                let (package, names) = junit::changed_tests(file).unwrap_or_default();
+                let test =
+                    |name| Test { suite: suites.len(), package: package.clone(), name, role: Role::Fix };
+                tests.extend(names.into_iter().map(test));
+                suites.push(file.clone());
+            }
+            let picked = picked.map(|port| port.map(|port| port.changes));
+            let (reference, mut results, mut draft) =
+                (tolerated(Reference::new(sources, &mut published, fix))?, Vec::new(), None);
+            if let Some(release) = fix.release.as_ref().filter(|_| fix.recipe.is_none()) {
                 if !releases.contains_key(release) {
                     on_step(&format!("fetching the sources of {release}"));
-                    let mut known = Known::default();
-                    releases.insert(release, (tolerated(backport(sources, release, &mut known))?, known));
+                    releases
+                        .insert(release, (tolerated(backport(sources, release, &mut draft))?, draft.clone()));
                 }
-                let (whole, known) = &releases[release];
-                results.push(whole.clone().map(candidate(None)));
-                draft.clone_from(&known.draft);
-                if !fix.commits.is_empty() {
-                    let linked = tolerated(Port::new(sources)?.of_commits(&fix.commits, release, &mut git))?;
-                    let lacking = linked.as_ref().ok().zip(known.behaviour.as_ref());
-                    let lacking = lacking.map(|(port, all)| lacking_files(&port.changes, all));
-                    let doubt = linked.is_ok().then(|| left_out(release, lacking)).flatten();
-                    results.insert(usize::from(doubt.is_some()), linked.map(candidate(doubt)));
-                }
+                draft.clone_from(&releases[release].1);
+                results.push(releases[release].0.clone());
             }
-            notes.push((results.iter().filter_map(|result| result.clone().err()).collect(), draft));
-            options.push(results.into_iter().flatten().filter(|port| !port.changes.is_empty()).collect());
+            results.extend(picked.clone());
+            let larger = |(reference, port): (&Reference, &Changes)| Ok(reference.completed(port));
+            let larger: Vec<_> = reference.iter().cycle().zip(results.iter().flatten()).map(larger).collect();
+            results.extend(larger.into_iter().filter(|_| fix.recipe.is_none()));
+            let missing = results
+                .iter()
+                .filter_map(|result| result.clone().err())
+                .chain(reference.as_ref().err().cloned())
+                .collect();
+            fixes.push(Fix {
+                reference,
+                picked: picked.and_then(Result::ok).unwrap_or_default(),
+                tests,
+                missing,
+                draft,
+            });
+            let ports = results.into_iter().flatten().filter(|changes| !changes.is_empty());
+            options.push(ports.map(|changes| Candidate { changes, options: fix.options() }).collect());
         }
-        let (mut search, candidates) = Search::among(&options);
-        for (number, Candidate { doubt, tests, .. }) in candidates.iter().enumerate() {
-            doubt.iter().filter(|_| tests.is_empty()).for_each(|why| search.rule_out(number, why));
+        let ((search, candidates), (merges, compiled)) = (Search::among(&options), Default::default());
+        Ok(Self {
+            rebuilder,
+            merges,
+            locations: locations.to_vec(),
+            candidates,
+            fixes,
+            suites,
+            published,
+            compiled,
+            search,
+        })
+    }
+
+    fn jar(&mut self, changes: &Changes) -> Result<Vec<u8>, BuildError> {
+        if changes.is_empty() {
+            self.rebuilder.sources.jar(None)
+        } else {
+            Ok(self.rebuilder.build(changes, &[])?.new)
         }
-        Ok(Self { rebuilder, merges: Merges::default(), candidates, notes, search })
+    }
+
+    fn methods(&mut self, changes: &Changes) -> Result<Option<Rc<Methods>>, BuildError> {
+        if !self.compiled.contains_key(changes) {
+            let methods = tolerated(self.jar(changes))?.ok().and_then(|jar| Methods::of(&jar));
+            self.compiled.insert(changes.clone(), methods.map(Rc::new));
+        }
+        Ok(self.compiled[changes].clone())
     }
 
     /// Where the old jar lies beside its libraries during each comparison.
@@ -123,23 +173,12 @@ fn tolerated<T>(result: Result<T, BuildError>) -> Result<Result<T, Missing>, Bui
     }
 }
 
-/// The files of these changes of a release that a port doesn't have in full.
-fn lacking_files(port: &Changes, release: &Changes) -> Vec<String> {
-    let is_in_port = |file: &PathBuf, [old, new]: &[_; 2]| {
-        port.get(file).is_some_and(|[_, ours]| {
-            Merges::default().merge([ours, old, new]).is_ok_and(|merged| merged.as_ref() == Some(ours))
-        })
-    };
-    let lacking = release.iter().filter(|(file, sides)| !is_in_port(file, sides));
-    lacking.map(|(file, _)| file.display().to_string()).collect()
-}
-
 /// All that one release has changed, if its sources show all of that.
-fn backport(sources: &mut Sources, release: &str, known: &mut Known) -> Result<Backport, BuildError> {
+fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> Result<Changes, BuildError> {
     let Some(releases) = sources.previous(release)?.and_then(|before| Releases::new(&before, release)) else {
-        return Ok(Backport::default());
+        return Ok(Changes::new());
     };
-    known.draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
+    *draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
     let before = Release::Maven(sources.running.in_version(&releases.from)?, None);
     let jars = before.fetch(release, Origins::default(), &mut |_| ())?;
     let [old, new] = [&jars.pair.old, &jars.pair.new].map(|jar| {
@@ -151,11 +190,7 @@ fn backport(sources: &mut Sources, release: &str, known: &mut Known) -> Result<B
         !suture_advisory::recipe::is_inner_path(file) || differing(&trees, [file.into()]).is_empty()
     };
     let (old, new) = (old?, new?);
-    let behaviour = changed_behaviour([&old, &new]);
-    if !behaviour.iter().any(is_hidden) {
-        known.behaviour = Some(differing(&trees, behaviour.into_iter().map(PathBuf::from)));
-    }
-    let changes = Port::new(sources)?.of_releases(&releases)?;
+    let changes = Port::new(sources)?.of_releases(&releases)?.changes;
     let hidden = changed_sources([&old, &new]).into_iter().find(is_hidden);
     match hidden.map_or_else(|| jars.raised_dependencies(), |file| Ok(vec![file]))?.pop() {
         Some(file) => Err(PortError::Outside { file }.into()),
@@ -183,6 +218,14 @@ fn declares(file: &Path, symbol: &str) -> bool {
 }
 
 impl Ports for JarFixes {
+    fn search(&mut self) -> &mut Search {
+        &mut self.search
+    }
+
+    fn locations(&self) -> &[FixLocation] {
+        &self.locations
+    }
+
     fn next_trial(&mut self) -> Option<BTreeSet<usize>> {
         let Self { search, merges, candidates, .. } = self;
         search
@@ -198,7 +241,10 @@ impl Ports for JarFixes {
         on_step(&format!("compiling {}", counted(changes.len(), "file")));
         let fix = ModuleFix { diff: diff(&changes)?, ..ModuleFix::default() };
         match self.rebuilder.build(&changes, &fix.diff) {
-            Ok(pair) => Ok(Trial::Passed((pair, fix))),
+            Ok(pair) => {
+                self.compiled.insert(changes, Methods::of(&pair.new).map(Rc::new));
+                Ok(Trial::Passed((pair, fix)))
+            }
             Err(error) => Complaint::of_error(error).map(Trial::Failed),
         }
     }
@@ -220,16 +266,22 @@ impl Ports for JarFixes {
     }
 
     fn shows_in(&self, change: usize, report: &Report) -> bool {
-        let is_shared =
-            |file| self.candidates.iter().filter(|other| other.changes.contains_key(file)).count() > 1;
+        let is_shared = |file| {
+            self.search
+                .accepted()
+                .iter()
+                .filter(|other| self.candidates[**other].changes.contains_key(file))
+                .count()
+                > 1
+        };
         let mut files = self.candidates[change].changes.keys().filter(|file| !is_shared(*file));
         files.any(|file| report.changed.iter().any(|method| declares(file, &method.name)))
     }
 
     fn states(&self) -> Vec<FixState> {
-        let state = |(fix, (reasons, _)): (usize, &(Vec<Missing>, _))| match self.search.result(fix) {
+        let state = |(fix, Fix { missing: reasons, .. }): (usize, &Fix)| match self.search.result(fix) {
             Ok(change) => FixState::Accepted(change),
-            Err(why) if !why.is_empty() => FixState::Refused(why),
+            Err(all) if !all.is_empty() => FixState::Refused(reason(&all)),
             Err(_) if reasons.is_empty() => {
                 FixState::Refused("no commit or single release is known to hold its fix".to_owned())
             }
@@ -237,37 +289,72 @@ impl Ports for JarFixes {
                 reasons.iter().map(|missing| missing.why.as_str()).collect::<Vec<_>>().join("; and "),
             ),
         };
-        self.notes.iter().enumerate().map(state).collect()
+        self.fixes.iter().enumerate().map(state).collect()
     }
 
-    fn doubt(&self, change: usize) -> Option<&str> {
-        self.candidates[change].doubt.as_deref()
+    fn is_judged_first(&self) -> bool {
+        false
     }
 
-    fn tests(&self, change: usize) -> Vec<Test> {
-        junit::changed_tests(change, &self.candidates[change].tests)
+    fn doubt(
+        &mut self,
+        fix: usize,
+        change: usize,
+        trial: &BTreeSet<usize>,
+    ) -> Result<Option<Doubt>, BuildError> {
+        let mut ports = Vec::new();
+        for changes in
+            [merged(&mut self.merges, &self.candidates, trial)?, self.candidates[change].changes.clone()]
+        {
+            ports.extend(self.methods(&changes)?.map(|methods| (changes, methods)));
+        }
+        let picked = self.methods(&self.fixes[fix].picked.clone())?;
+        Ok(match &self.fixes[fix].reference {
+            Ok(reference) => reference.doubt(&ports, picked.as_deref()),
+            Err(missing) => Some(Doubt::unknown(&missing.why)),
+        })
+    }
+
+    fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>) -> BTreeMap<String, Vec<String>> {
+        let change = self.search.choices(trial).remove(&fix);
+        let port = change.and_then(|change| self.compiled.get(&self.candidates[change].changes)?.as_deref());
+        let Ok(reference) = &self.fixes[fix].reference else { return BTreeMap::new() };
+        let later = reference.later(&mut self.rebuilder.sources, &mut self.published, port);
+        let later = later
+            .unwrap_or_else(|error| ("the newest release".to_owned(), vec![format!("unknown ({error})")]));
+        Some(later).into_iter().filter(|(_, names)| !names.is_empty()).collect()
+    }
+
+    fn tests(&self, fix: usize) -> &[Test] {
+        &self.fixes[fix].tests
     }
 
     fn run_tests(
         &mut self,
-        tests: &[Test],
-        trial: &BTreeSet<usize>,
+        tests: &[&Test],
+        source: &Source,
         deadline: Instant,
     ) -> Result<Outcomes, BuildError> {
-        let jar = self.rebuilder.for_tests(&merged(&mut self.merges, &self.candidates, trial)?)?;
-        let tests: Vec<_> = tests.iter().map(|test| (test, &*self.candidates[test.change].tests)).collect();
-        junit::run(&self.rebuilder.compiler, &jar, &tests, deadline)
-    }
-
-    fn reject(&mut self, change: usize, why: String) {
-        self.search.reject(change, why);
+        let jar = match source {
+            Source::Trial(trial) => {
+                merged(&mut self.merges, &self.candidates, trial).and_then(|all| self.jar(&all))?
+            }
+            Source::Release(fix) => self.rebuilder.sources.jar(Some(&self.locations[*fix].version))?,
+            // The tests come with the commits of the fix, so the release before those stands for all other changes.
+            Source::TrialWithout(_, fix) | Source::ReleaseWithout(fix) => {
+                let reference = self.fixes[*fix].reference.as_ref().ok();
+                self.rebuilder.sources.jar(reference.and_then(|reference| reference.before.as_deref()))?
+            }
+        };
+        let names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
+        self.rebuilder.test(&jar, &self.suites[tests[0].suite], &names, deadline)
     }
 
     fn lacks_source(&self, fix: usize) -> bool {
-        self.notes[fix].0.iter().any(|missing| missing.may_be_transient)
+        self.fixes[fix].missing.iter().any(|missing| missing.may_be_transient)
     }
 
     fn draft(&self, fix: usize) -> Option<Take> {
-        self.notes[fix].1.clone()
+        self.fixes[fix].draft.clone()
     }
 }

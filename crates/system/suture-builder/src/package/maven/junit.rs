@@ -1,6 +1,6 @@
 //! Compiles the test class that a commit changes against a jar, and runs its changed methods with `JUnit`'s launcher.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -14,7 +14,7 @@ use crate::error::BuildError;
 use crate::package::watched;
 use crate::ports::changes::TestFile;
 use crate::ports::commits::java_tests;
-use crate::ports::testing::{self, Outcomes, Test, not_run};
+use crate::ports::testing::{self, Outcomes, not_run};
 use crate::sandbox::{Mount, files};
 use crate::wrappers::quoted;
 
@@ -53,69 +53,66 @@ fn methods(text: &str) -> BTreeMap<&str, Vec<&str>> {
     all
 }
 
-/// The tests that these files add, and then those that they alter.
-pub(super) fn changed_tests(change: usize, files: &[TestFile]) -> Vec<Test> {
-    let (mut all, mut seen) = (BTreeSet::new(), BTreeSet::new());
-    for (suite, file) in files.iter().filter_map(|file| Some((class(&file.path)?, file))) {
-        let texts = file.texts();
-        let [old, new] = texts.each_ref().map(|text| methods(text));
-        for (name, _) in new.iter().filter(|(name, lines)| old.get(*name) != Some(*lines)) {
-            all.insert((
-                old.contains_key(name),
-                Test { suite: suite.clone(), name: (*name).to_owned(), change },
-            ));
-        }
-    }
-    all.into_iter().map(|(_, test)| test).filter(|test| seen.insert(test.clone())).collect()
+/// The class of a file, with the tests that it adds and then those that it alters.
+pub(super) fn changed_tests(file: &TestFile) -> Option<(String, Vec<String>)> {
+    let texts = file.texts();
+    let [old, new] = texts.each_ref().map(|text| methods(text));
+    let mut names: Vec<_> = new.keys().copied().filter(|name| old.get(name) != new.get(name)).collect();
+    names.sort_by_key(|name| old.contains_key(name));
+    Some((class(&file.path)?, names.into_iter().map(str::to_owned).collect()))
 }
 
-/// Runs tests of one class, each as the last of its `files` has it. `jar` lies beside the libraries of the tests.
+/// Runs tests of one file. `jar` lies beside the libraries of the tests.
 pub(super) fn run(
     compiler: &Compiler,
     jar: &Path,
-    tests: &[(&Test, &[TestFile])],
+    file: &TestFile,
+    names: &[&str],
     deadline: Instant,
 ) -> Result<Outcomes, BuildError> {
-    let (mut versions, mut outcomes) = (BTreeMap::<_, BTreeSet<_>>::new(), Outcomes::new());
-    for (test, files) in tests {
-        if let Some(file) = files.iter().rfind(|file| class(&file.path).as_ref() == Some(&test.suite)) {
-            versions.entry((&test.suite, file)).or_default().insert(test.name.as_str());
-        }
-    }
-    for ((class, file), names) in versions {
-        outcomes.extend(watched(&mut |_| (), |watch, _| {
-            let failed = || BuildError::doing("running the tests");
-            let scratch = tempfile::tempdir().map_err(failed())?;
-            let (work, mut sandbox) = (scratch.path().join("work"), compiler.sandbox());
-            let (root, libraries) = lay_out(file, jar, &work).map_err(failed())?;
-            testing::provide(&mut sandbox, &work).map_err(failed())?;
-            sandbox.mount("/tmp/classes", Mount::Writable(files::writable(scratch.path().join("classes")).map_err(failed())?));
-            sandbox.set("CLASSPATH", format!("/tmp/classes:{}:{}", root.join("resources").display(), libraries.replace("../", "/tmp/work/")));
+    let class = class(&file.path).unwrap_or_default();
+    watched(&mut |_| (), |watch, _| {
+        let failed = || BuildError::doing("running the tests");
+        let scratch = tempfile::tempdir().map_err(failed())?;
+        let (work, mut sandbox) = (scratch.path().join("work"), compiler.sandbox());
+        let (root, libraries) = lay_out(file, jar, &work).map_err(failed())?;
+        testing::provide(&mut sandbox, &work).map_err(failed())?;
+        sandbox.mount(
+            "/tmp/classes",
+            Mount::Writable(files::writable(scratch.path().join("classes")).map_err(failed())?),
+        );
+        sandbox.set(
+            "CLASSPATH",
+            format!(
+                "/tmp/classes:{}:{}",
+                root.join("resources").display(),
+                libraries.replace("../", "/tmp/work/")
+            ),
+        );
+        let script = format!(
+            "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {} {}",
+            QUICK_START.replace(' ', " -J"),
+            quoted(&root.join("java")),
+            quoted(&Path::new("/tmp/work/source").join(&file.path))
+        );
+        let built = testing::compile(watch, (&sandbox, &script), deadline).map_err(failed())?;
+        let outcome = |name: &&str| {
+            if let Err(output) = &built {
+                let (_, said) = first_error(&output.replace(&format!("{}/java/", root.display()), ""), "");
+                return Ok(((*name).to_owned(), not_run(&format!("it doesn't compile: {said}"))));
+            }
             let script = format!(
-                "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {} {}",
-                QUICK_START.replace(' ', " -J"),
-                quoted(&root.join("java")),
-                quoted(&Path::new("/tmp/work/source").join(&file.path))
+                "cd /var/tmp && \"${{JAVAC%c}}\" {QUICK_START} -ea org.junit.platform.console.ConsoleLauncher execute \
+                 --disable-banner --details=summary --select-class={} --include-methodname={}",
+                quoted(class.as_ref()),
+                quoted(format!(".*#{name}").as_ref())
             );
-            let built = testing::compile(watch, (&sandbox, &script), deadline).map_err(failed())?;
-            let outcome = |name: &&str| {
-                if let Err(output) = &built {
-                    let (_, said) = first_error(&output.replace(&format!("{}/java/", root.display()), ""), "");
-                    return Ok(((*name).to_owned(), not_run(&format!("it doesn't compile: {said}"))));
-                }
-                let script = format!(
-                    "cd /var/tmp && \"${{JAVAC%c}}\" {QUICK_START} -ea org.junit.platform.console.ConsoleLauncher execute \
-                     --disable-banner --details=summary --select-class={} --include-methodname={}",
-                    quoted(class.as_ref()),
-                    quoted(format!(".*#{name}").as_ref())
-                );
-                let has_run = |said: &str| said.contains(" tests successful") && !said.contains(" 0 tests successful");
-                Ok(((*name).to_owned(), testing::outcome(watch, (&sandbox, &script), deadline, &has_run)?.0))
-            };
-            names.iter().map(outcome).collect::<io::Result<Outcomes>>().map_err(failed())
-        })?);
-    }
-    Ok(outcomes)
+            let has_run =
+                |said: &str| said.contains(" tests successful") && !said.contains(" 0 tests successful");
+            Ok(((*name).to_owned(), testing::outcome(watch, (&sandbox, &script), deadline, &has_run)?.0))
+        };
+        names.iter().map(outcome).collect::<io::Result<Outcomes>>().map_err(failed())
+    })
 }
 
 /// Fills `work`. Returns the directory of the tests as the sandbox sees it, and the class path of the jars.
@@ -146,8 +143,7 @@ mod tests {
             Some(text.into_bytes().into())
         };
         let sides = [text(1, ""), text(2, "  public void testNew() throws Exception {\n    c();\n  }\n")];
-        let tests = changed_tests(0, &[TestFile::new(("core/src/test/java/org/T.java".into(), sides))]);
-        let names: Vec<_> = tests.iter().map(|test| format!("{}.{}", test.suite, test.name)).collect();
-        assert_eq!(names, ["org.T.testNew", "org.T.slow"]);
+        let tests = changed_tests(&TestFile::new(("core/src/test/java/org/T.java".into(), sides)));
+        assert_eq!(tests, Some(("org.T".into(), vec!["testNew".into(), "slow".into()])));
     }
 }

@@ -2,17 +2,19 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use suture_advisory::recipe::is_inner_path;
 use tempfile::TempDir;
 
-use super::Coordinates;
 use super::javac::Compiler;
 use super::sources::{Sources, files, write};
+use super::{Coordinates, junit};
 use crate::error::{BuildError, PortError};
 use crate::package::jars::{BY_MAVEN, Jars, pair};
 use crate::package::watched;
-use crate::ports::changes::{Changes, Upstream as _, differing};
+use crate::ports::changes::{Changes, TestFile, Upstream as _, differing};
+use crate::ports::testing::Outcomes;
 use crate::provenance::{Shipped, Tool};
 use crate::{Pair, patch, tree};
 
@@ -22,7 +24,7 @@ fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
 
 pub(in crate::package) struct Rebuilder {
     pub(super) sources: Sources,
-    pub(super) compiler: Compiler,
+    compiler: Compiler,
     libraries: TempDir,
     /// The content that runs, if that is known. It is proven before the first build.
     running: Option<Vec<u8>>,
@@ -69,12 +71,14 @@ impl Rebuilder {
         Ok(Jars::new(self.build(&changes, fix)?, self.path(), self.libraries))
     }
 
-    /// The path of the jar with these changes, beside the libraries of its tests.
-    pub(super) fn for_tests(&mut self, changes: &Changes) -> Result<PathBuf, BuildError> {
-        let content = match &self.proven {
-            Some(old) if changes.is_empty() => old.clone(),
-            _ => self.build(changes, &[])?.new,
-        };
+    /// Runs tests of one file on a jar with this content.
+    pub(super) fn test(
+        &mut self,
+        content: &[u8],
+        file: &TestFile,
+        names: &[&str],
+        deadline: Instant,
+    ) -> Result<Outcomes, BuildError> {
         let libraries = match &mut self.test_libraries {
             Some(libraries) => libraries,
             none => {
@@ -84,7 +88,8 @@ impl Rebuilder {
             }
         };
         let path = libraries.path().join(self.sources.running.file());
-        fs::write(&path, content).map(|()| path).map_err(failed())
+        fs::write(&path, content).map_err(failed())?;
+        junit::run(&self.compiler, &path, file, names, deadline)
     }
 
     /// The builds with these changes, whose diff is `fix`.

@@ -57,6 +57,23 @@ impl Sources {
         Ok((is_ancestor || found == self.running.version()).then_some(found))
     }
 
+    /// The last release of the same line.
+    pub(super) fn newest(&mut self, release: &str) -> Result<String, BuildError> {
+        let line: Vec<_> = release.split('.').take(2).collect();
+        self.unpack(&format!("[{},{}.999999]", self.running.in_version(release)?.version(), line.join(".")))
+    }
+
+    /// The published jar of a release, or of the running version.
+    pub(super) fn jar(&self, version: Option<&str>) -> Result<Vec<u8>, BuildError> {
+        let (release, into) =
+            (self.running.in_version(version.unwrap_or(self.running.version()))?, self.directory.path());
+        if !into.join(release.file()).exists() {
+            copy_dependencies(&release.element(false), into)?
+                .map_err(|said| self.running.missing(release.version(), said))?;
+        }
+        fs::read(into.join(release.file())).map_err(failed())
+    }
+
     /// Returns the version, of which the last counts if `wanted` is a range.
     fn unpack(&mut self, wanted: &str) -> Result<String, BuildError> {
         if !self.resolved.contains_key(wanted) {

@@ -1,66 +1,90 @@
 //! Candidates that leave out a part of a release, each with evidence that the fix isn't in that part.
 
 use std::collections::BTreeSet;
-use std::fs;
 
-use suture_advisory::incoming::{FixLink, FixLocation};
+use suture_advisory::incoming::FixLocation;
 
-use super::super::outline::Declaration;
-use super::super::trees::{Trees, Versions};
-use super::super::{blame, reach, source};
-use super::standard::{is_called, outlines};
+use super::super::outline::{Declaration, connected};
+use super::super::reach::Keys;
+use super::super::reference::{Names, Reference};
+use super::super::trees::{Edited, Trees};
+use super::super::{blame, source};
+use super::sharing::added_fields;
+use super::standard::{changed, is_called, outlines, texts};
 use super::{Candidate, FileChange, Method};
 use crate::error::BuildError;
-use crate::go::files::{go_files, is_go};
-use crate::ports::commits::Repositories;
+use crate::go::files::is_go;
 
 impl Candidate {
-    /// The commits whose messages name the advisory. They must make all changes of this one in the vulnerable packages.
-    pub(super) fn announced(
-        &self,
-        trees: &mut Trees<'_>,
-        fix: &FixLocation,
-        git: &mut Repositories,
-    ) -> Option<Self> {
-        let link = fix.announcement.clone().filter(|_| fix.commits.is_empty())?;
-        let named: Vec<_> = self.named(fix).filter(|file| file.old != file.new).collect();
-        named.iter().find(|file| !file.declarations.is_empty())?;
-        let linked = FixLocation { commits: vec![FixLink::Review(link)], ..fix.clone() };
-        let picked = Self::pick(trees, &self.module, &linked, git).ok()??;
-        let is_made = |file: &&FileChange| {
-            picked.files.iter().any(|own| own.path == file.path && own.declarations == file.declarations)
-        };
-        named.iter().all(is_made).then_some(picked)
+    /// The names of the declarations that it changes.
+    pub(in super::super) fn names(&self) -> Names {
+        let mut all = Names::new();
+        for file in &self.files {
+            all.entry(file.owner.clone()).or_default().extend(file.declarations.keys().cloned());
+        }
+        all
     }
 
-    /// This one without the packages that no vulnerable or changed declaration leads to, if it has such packages.
-    pub(super) fn reached(
+    pub(super) fn size(&self) -> usize {
+        self.files.iter().map(|file| file.declarations.len()).sum()
+    }
+
+    /// Its changes to the code that the `roots` and the `kept` declarations reach, and the changed users of those.
+    /// `None` if they are more than the `limit`.
+    pub(super) fn part(
         &self,
         trees: &mut Trees<'_>,
-        fix: &FixLocation,
+        reference: &Reference,
+        (mut roots, mut kept): (Keys, Names),
+        limit: usize,
     ) -> Result<Option<Self>, BuildError> {
-        let (mut kept, mut imports) = (BTreeSet::new(), BTreeSet::new());
-        for package in &fix.packages {
-            let changed = || self.named(fix).filter(|file| file.package == *package);
-            let Some(FileChange { tree, owner, .. }) = changed().next() else { return Ok(None) };
-            let read = |path| {
-                let own = changed().filter(|file| tree.join(&file.path) == path);
-                let changed = own.flat_map(|file| file.declarations.keys().cloned()).collect();
-                Some(reach::File { changed, text: fs::read_to_string(path).ok()? })
-            };
-            let files =
-                go_files(&tree.join(&owner.1)).map(read).collect::<Option<Vec<_>>>().unwrap_or_default();
-            let Some(files) = reach::files(&files, fix) else { return Ok(None) };
-            imports.extend(files.iter().flat_map(|file| source::imports(file.text.as_bytes())));
-            kept.insert(owner.clone());
+        let (versions, count) =
+            (trees.required(&self.module, &self.version)?.0, |all: &Names| all.values().flatten().count());
+        let changes = self.names();
+        loop {
+            for (owner, names) in &kept {
+                let package = trees.code(owner, &versions)?;
+                roots
+                    .entry(owner.clone())
+                    .or_default()
+                    .extend(package.items.keys().filter(|key| names.contains(&key.name)).cloned());
+            }
+            let (reach, known) = (reference.reach(trees, roots.clone(), &self.version)?, count(&kept));
+            let differing = reference.differing(trees, &reach, &[&Edited::new()], &[&self.version])?;
+            for (owner, keys) in differing.into_iter().filter(|(owner, _)| changes.contains_key(owner)) {
+                let texts = texts(self, &owner);
+                let sides = outlines(&texts);
+                // A struct is no code, so a new field matters only where it is used.
+                let has_unused_fields = |one: &&Declaration<'_>| {
+                    let versions = sides
+                        .iter()
+                        .filter(|_| !one.is_function())
+                        .find_map(|[old, new]| old.get(one).zip(new.get(one)));
+                    versions
+                        .and_then(|(old, new)| added_fields(old, new))
+                        .is_some_and(|fields| fields.is_disjoint(&reach.words))
+                };
+                let edits: Vec<_> =
+                    changed(&sides).into_iter().filter(|one| !has_unused_fields(one)).collect();
+                kept.entry(owner)
+                    .or_default()
+                    .extend(connected(&keys.into_iter().map(|key| key.name).collect(), &edits));
+                if count(&kept) > limit {
+                    return Ok(None);
+                }
+            }
+            if count(&kept) == known {
+                break;
+            }
         }
-        let versions: Versions = trees.required(&self.module, &self.version)?.0;
-        let Some(imported) = trees.with_imports(&imports, &versions)? else { return Ok(None) };
-        let (is_named, mut narrow) = (!kept.is_empty(), self.clone());
-        kept.extend(imported);
-        narrow.files.retain(|file| kept.contains(&file.owner));
-        narrow.packages.retain(|package, _| kept.contains(package));
-        Ok((is_named && narrow.files.len() < self.files.len()).then_some(narrow))
+        let mut part = Self { method: Method::Backport, ..self.clone() };
+        part.files.retain(|file| kept.contains_key(&file.owner));
+        part.packages.retain(|owner, _| kept.contains_key(owner));
+        for (owner, names) in &kept {
+            part.keep(owner, names);
+        }
+        // A copy of the whole would only cost another trial.
+        Ok(Some(if part.names() == changes && self.method == Method::Backport { self.clone() } else { part }))
     }
 
     /// This upgrade without the exported methods that its old types have gained before the `last` release, which has

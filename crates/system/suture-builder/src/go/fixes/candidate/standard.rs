@@ -184,15 +184,12 @@ fn narrowed(whole: &Candidate, fix: &FixLocation) -> Option<Candidate> {
     if !whole.files.iter().filter(|file| !is_named(file)).any(is_used) {
         narrow.files.retain(|file| is_named(&file));
     }
-    let count = |port: &Candidate| port.files.iter().map(|file| file.declarations.len()).sum::<usize>();
-    (count(&narrow) < count(whole)).then_some(narrow)
+    (narrow.size() < whole.size()).then_some(narrow)
 }
 
 /// The declarations of a port as `all` changes them, with the changed declarations that depend on those or that they need.
 fn with_repairs(port: &Candidate, all: &Candidate) -> Candidate {
-    let (tests, test_tree) = (port.tests.clone(), port.test_tree.clone());
-    let mut repaired =
-        Candidate { method: Method::Backport, tests, test_tree, has_repairs: true, ..all.clone() };
+    let mut repaired = Candidate { method: Method::Backport, has_repairs: true, ..all.clone() };
     let owners: BTreeSet<_> = port.files.iter().map(|file| &file.owner).collect();
     repaired.files.retain(|file| owners.contains(&file.owner));
     for owner in owners {

@@ -35,7 +35,7 @@ pub(super) fn as_fix(
         return Ok(None);
     };
     let running = number(module, &trees.running(module)?)?;
-    let before = modules::previous(module, &release)?.filter(|before| *before > running);
+    let before = trees.previous(module, &release)?;
     if wanted_by(trees, before.as_ref().unwrap_or(&running))?.is_some_and(|earlier| earlier >= raised) {
         return Ok(None);
     }

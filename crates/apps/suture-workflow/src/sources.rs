@@ -10,11 +10,11 @@ use suture_proposal::update::Target;
 
 /// Where updates come from, and how they are built. All paths are absolute.
 #[derive(Debug, Clone, Default)]
-pub struct Supply {
+pub struct Sources {
     /// Where advisories come from.
     pub advisories: AdvisoryOrigin,
     /// A directory with what the archives lack: packages, programs, their sources, and rehearsal files.
-    pub sources: Option<PathBuf>,
+    pub directory: Option<PathBuf>,
     /// More archives.
     pub archives: Vec<String>,
     /// The names in which twins may differ from the shipped programs.
@@ -25,6 +25,8 @@ pub struct Supply {
     pub new_releases: bool,
     /// Whether the shipped recipes are left out.
     pub own_recipes_only: bool,
+    /// The vulnerabilities for which the user takes a port that can't be confirmed.
+    pub unconfirmed: Vec<String>,
 }
 
 /// Where advisories come from.
@@ -39,16 +41,16 @@ pub enum AdvisoryOrigin {
     Folder(PathBuf),
 }
 
-impl Supply {
-    /// The usual directory of `cache`.
+impl Sources {
+    /// The usual value of `cache`.
     pub const CACHE: &str = "/var/cache/suture";
-    /// The usual directory of `sources`.
+    /// The usual value of `directory`.
     pub const SOURCES: &str = "/var/lib/suture/sources";
 
     /// A file with the build of a program that is in no package.
     pub(crate) fn program(&self, target: &Target) -> Option<PathBuf> {
         let offered =
-            self.sources.iter().flat_map(std::fs::read_dir).flatten().flatten().map(|entry| entry.path());
+            self.directory.iter().flat_map(std::fs::read_dir).flatten().flatten().map(|entry| entry.path());
         let mut all = [PathBuf::from(&target.path), self.pulled(target)].into_iter().chain(offered);
         all.find(|file| software::build_id(file).as_ref() == Some(&target.build))
     }
@@ -61,7 +63,7 @@ impl Supply {
 
     /// Where the user may offer a file.
     pub(crate) fn place(&self, name: &str) -> PathBuf {
-        self.sources.as_deref().unwrap_or(Path::new(Self::SOURCES)).join(name)
+        self.directory.as_deref().unwrap_or(Path::new(Self::SOURCES)).join(name)
     }
 }
 

@@ -1,30 +1,69 @@
-//! Chooses the candidates of each build. The first has all fixes, and each failure narrows down its cause.
+//! Finds the largest set of fixes that can go live together, for Go programs, jars and series of patches.
+//!
+//! Each fix has *candidates*: source changes that may contain it. A *trial* is a build with some of them. The results of trials
+//! go in, and the next trial or the final choice comes out. The first trial has all fixes, and each failure narrows down its cause.
+#![forbid(unsafe_code)]
 
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Candidates by their numbers. One with a lower number is applied first.
-type Set = BTreeSet<usize>;
+pub type Set = BTreeSet<usize>;
 
-/// A failed build, which one of its suspects has caused.
-#[derive(Debug)]
-pub(crate) struct Failure {
-    /// Each suspect, with the other candidates that must fail if it is the cause.
-    pub(crate) suspects: BTreeMap<usize, Set>,
-    pub(crate) why: String,
+/// What keeps a candidate from going live.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Obstacle {
+    /// It doesn't merge.
+    Conflict,
+    /// It doesn't build.
+    Build,
+    /// A running process can't take it, or wouldn't be protected by it.
+    Comparison,
+    /// It must wait for the threads in this function.
+    Wait(String),
+    /// Nothing shows that it has the whole fix.
+    Unconfirmed,
+    /// It fails a test of upstream.
+    Test,
 }
 
+impl Obstacle {
+    /// A refusal with this explanation.
+    pub fn because(self, why: impl Into<String>) -> Refusal {
+        Refusal { obstacle: self, why: why.into() }
+    }
+}
+
+/// Why a candidate is refused.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refusal {
+    /// Decisions depend on this alone.
+    pub obstacle: Obstacle,
+    /// The explanation for people.
+    pub why: String,
+}
+
+/// A failed trial, which one of its suspects has caused.
+#[derive(Debug)]
+pub struct Failure {
+    /// Each suspect, with the other candidates that must fail if it is the cause.
+    pub suspects: BTreeMap<usize, Set>,
+    /// What the cause is refused for.
+    pub refusal: Refusal,
+}
+
+/// The state of a search.
 #[derive(Debug, Default)]
-pub(crate) struct Search {
+pub struct Search {
     /// For each fix, its candidates from the best to the worst.
     options: Vec<Vec<usize>>,
     /// They enter a trial first, so a conflict refuses the other side.
-    pub(crate) preferred: Set,
-    /// They stay out of the trials until the next [`Self::restart`].
-    held: Set,
+    pub preferred: Set,
+    /// They stay out of the trials for now.
+    pub held: Set,
     accepted: Set,
-    refused: BTreeMap<usize, String>,
-    /// The refused candidates whose only obstacle is a conflict.
-    conflicting: Set,
+    refused: BTreeMap<usize, Refusal>,
+    /// The candidates that are refused for one fix only, after the number of that fix.
+    disqualified: BTreeMap<(usize, usize), Refusal>,
     /// They have had their one [`Self::retry`].
     retried: Set,
     /// A trial has at most half of the suspects of each.
@@ -32,12 +71,13 @@ pub(crate) struct Search {
 }
 
 impl Search {
-    fn new(options: Vec<Vec<usize>>) -> Self {
+    /// Takes the candidates of each fix, the best first.
+    pub fn new(options: Vec<Vec<usize>>) -> Self {
         Self { options, ..Self::default() }
     }
 
-    /// Takes the candidates of each fix, the best first. Returns the distinct ones, in the order of their numbers.
-    pub(crate) fn among<C: Clone + Ord>(options: &[Vec<C>]) -> (Self, Vec<C>) {
+    /// The same for candidates without numbers. Returns the distinct ones, in the order of their numbers.
+    pub fn among<C: Clone + Ord>(options: &[Vec<C>]) -> (Self, Vec<C>) {
         let candidates = Vec::from_iter(options.iter().flatten().cloned().collect::<BTreeSet<_>>());
         let numbers =
             |all: &Vec<_>| all.iter().filter_map(|one| candidates.binary_search(one).ok()).collect();
@@ -45,7 +85,7 @@ impl Search {
     }
 
     /// The accepted candidates and at least one more. `merges` says why some can't be applied together.
-    pub(crate) fn next(&mut self, merges: &mut dyn FnMut(&Set) -> Result<(), String>) -> Option<Set> {
+    pub fn next(&mut self, merges: &mut dyn FnMut(&Set) -> Result<(), String>) -> Option<Set> {
         self.explain();
         let (mut trial, mut conflicts) = (self.accepted.clone(), BTreeMap::new());
         // A fix whose candidate conflicts gets its next one, in the same build.
@@ -60,7 +100,7 @@ impl Search {
                 trial.insert(candidate);
                 if let Err(why) = merges(&trial) {
                     trial.remove(&candidate);
-                    found.insert(candidate, why);
+                    found.insert(candidate, Obstacle::Conflict.because(why));
                 }
             }
             if trial.len() > size {
@@ -73,7 +113,6 @@ impl Search {
             }
         }
         if trial == self.accepted {
-            self.conflicting.extend(conflicts.keys());
             self.refused.extend(conflicts);
             return None;
         }
@@ -81,21 +120,38 @@ impl Search {
     }
 
     /// A trial without failures is accepted.
-    pub(crate) fn report(&mut self, trial: &Set, failures: Vec<Failure>) {
+    pub fn report(&mut self, trial: &Set, failures: Vec<Failure>) {
         if failures.is_empty() {
             self.accepted.clone_from(trial);
         }
         self.unexplained.extend(failures);
     }
 
-    /// Refuses an accepted candidate. The others may have passed only together with it.
-    pub(crate) fn reject(&mut self, candidate: usize, why: String) {
-        self.refused.insert(candidate, why);
-        self.accepted.clear();
+    /// Refuses a candidate, even an accepted one. The others may have passed only together with it.
+    pub fn reject(&mut self, candidate: usize, refusal: Refusal) {
+        self.refused.insert(candidate, refusal);
+        if self.accepted.contains(&candidate) {
+            self.accepted.clear();
+        }
+    }
+
+    /// Refuses a candidate for one fix. It stays for the others that have chosen it.
+    pub fn disqualify(&mut self, fix: usize, candidate: usize, refusal: Refusal) {
+        self.disqualified.insert((fix, candidate), refusal);
+        let is_chosen = self.choices(&self.accepted).values().any(|chosen| *chosen == candidate);
+        if self.accepted.contains(&candidate) && !is_chosen {
+            self.accepted.clear();
+        }
+    }
+
+    /// Gives a fix back the candidates that were unconfirmed.
+    pub fn allow_unconfirmed(&mut self, fix: usize) {
+        self.disqualified
+            .retain(|(own, _), refusal| *own != fix || refusal.obstacle != Obstacle::Unconfirmed);
     }
 
     /// Starts again without the `held` candidates, and returns the accepted ones. The refusals stay.
-    pub(crate) fn restart(&mut self, held: Set) -> Set {
+    pub fn restart(&mut self, held: Set) -> Set {
         self.held = held;
         std::mem::take(&mut self.accepted)
     }
@@ -106,45 +162,63 @@ impl Search {
     }
 
     /// Refuses a candidate without a trial of its own, unless it has passed one.
-    pub(crate) fn rule_out(&mut self, candidate: usize, why: &str) {
+    pub fn rule_out(&mut self, candidate: usize, refusal: &Refusal) {
         if !self.accepted.contains(&candidate) {
-            self.refused.entry(candidate).or_insert_with(|| why.to_owned());
+            self.refused.entry(candidate).or_insert_with(|| refusal.clone());
         }
     }
 
-    /// Forgets the refusals for these reasons in each fix that has no other candidate left, and returns those candidates.
+    /// Forgets the refusals that `may_pass` in each fix that has no other candidate left, and returns those candidates.
     /// They may resolve earlier conflicts. `planned` is the next trial without them.
-    pub(crate) fn retry(&mut self, planned: &Set, reasons: &BTreeSet<String>) -> Set {
+    pub fn retry(&mut self, planned: &Set, may_pass: &dyn Fn(&Obstacle) -> bool) -> Set {
         // Any other candidate is refused, or conflicts with the planned ones.
         let is_left = |option: &usize| {
             planned.contains(option)
                 || !self.refused.contains_key(option)
                     && (self.held.contains(option) || self.must_wait(*option, planned))
         };
-        let lost = self.options.iter().filter(|all| !all.iter().any(is_left)).flatten().copied();
-        let again = lost.filter(|option| self.refused.get(option).is_some_and(|why| reasons.contains(why)));
+        let lost = self.qualified().filter(|all| !all.iter().any(is_left)).flatten();
+        let again =
+            lost.filter(|option| self.refused.get(option).is_some_and(|refusal| may_pass(&refusal.obstacle)));
         let again = &again.collect() - &self.retried;
         if !again.is_empty() {
-            let conflicting = std::mem::take(&mut self.conflicting);
-            self.refused.retain(|option, _| !again.contains(option) && !conflicting.contains(option));
+            self.refused
+                .retain(|option, refusal| !again.contains(option) && refusal.obstacle != Obstacle::Conflict);
             self.retried.extend(&again);
         }
         again
     }
 
     /// The members of a trial that have passed no earlier one.
-    pub(crate) fn untried(&self, trial: &Set) -> Set {
+    pub fn untried(&self, trial: &Set) -> Set {
         trial - &self.accepted
     }
 
-    /// The accepted candidate of a fix, or the reasons against all of them.
-    pub(crate) fn result(&self, fix: usize) -> Result<usize, String> {
-        let options = self.options[fix].iter();
-        options.clone().copied().find(|option| self.accepted.contains(option)).ok_or_else(|| {
+    /// The candidates of the last trial that has passed.
+    pub fn accepted(&self) -> &Set {
+        &self.accepted
+    }
+
+    /// The best candidate of each fix that has one in a trial.
+    pub fn choices(&self, trial: &Set) -> BTreeMap<usize, usize> {
+        let best =
+            |(fix, all): (usize, Vec<usize>)| Some((fix, all.into_iter().find(|one| trial.contains(one))?));
+        self.qualified().enumerate().filter_map(best).collect()
+    }
+
+    /// The accepted candidate of a fix, or the distinct refusals of all of them.
+    pub fn result(&self, fix: usize) -> Result<usize, Vec<&Refusal>> {
+        self.choices(&self.accepted).remove(&fix).ok_or_else(|| {
             let mut seen = BTreeSet::new();
-            let reasons =
-                options.filter_map(|option| self.refused.get(option)).filter(|why| seen.insert(*why));
-            reasons.map(String::as_str).collect::<Vec<_>>().join("; and ")
+            let refusal = |one: &usize| self.refused.get(one).or(self.disqualified.get(&(fix, *one)));
+            self.options[fix].iter().filter_map(refusal).filter(|refusal| seen.insert(&refusal.why)).collect()
+        })
+    }
+
+    /// The candidates of each fix that are not disqualified.
+    fn qualified(&self) -> impl Iterator<Item = Vec<usize>> {
+        self.options.iter().enumerate().map(|(fix, all)| {
+            all.iter().copied().filter(|one| !self.disqualified.contains_key(&(fix, *one))).collect()
         })
     }
 
@@ -159,21 +233,21 @@ impl Search {
     }
 
     /// The best remaining candidate of each fix that a trial lacks.
-    fn pending(&self, trial: &Set, conflicts: &BTreeMap<usize, String>) -> Set {
+    fn pending(&self, trial: &Set, conflicts: &BTreeMap<usize, Refusal>) -> Set {
         let is_left = |option: &usize| self.is_open(*option) && !conflicts.contains_key(option);
-        let open = self.options.iter().filter(|all| all.iter().all(|option| !trial.contains(option)));
+        let open = self.qualified().filter(|all| all.iter().all(|option| !trial.contains(option)));
         open.filter_map(|all| all.iter().copied().find(is_left)).collect()
     }
 
     /// Refuses the remaining suspects of a failure if all of them must fail, whichever is the cause.
     fn explain(&mut self) {
-        for Failure { suspects, why } in &mut self.unexplained {
+        for Failure { suspects, refusal } in &mut self.unexplained {
             suspects.retain(|suspect, _| !self.accepted.contains(suspect));
             let with_each = suspects.iter().map(|(cause, others)| others | &[*cause].into());
             let doomed = with_each.reduce(|all, next| &all & &next).unwrap_or_default();
             if suspects.keys().all(|suspect| doomed.contains(suspect)) {
                 for candidate in doomed {
-                    self.refused.entry(candidate).or_insert_with(|| why.clone());
+                    self.refused.entry(candidate).or_insert_with(|| refusal.clone());
                 }
             }
         }
@@ -196,7 +270,7 @@ mod tests {
                     .into_iter()
                     .map(|one| (one, Set::new()))
                     .collect(),
-                why: "bad".to_owned(),
+                refusal: Obstacle::Build.because("bad"),
             };
             let failures: Vec<_> = trial.intersection(bad).map(failure).collect();
             search.report(&trial, failures);
@@ -231,7 +305,7 @@ mod tests {
     fn suspects_with_the_same_refused_edit_need_no_further_build() {
         let (mut search, both) = (Search::new(vec![vec![0], vec![1]]), Set::from([0, 1]));
         let suspects = [(0, both.clone()), (1, both.clone())].into();
-        search.report(&both, vec![Failure { suspects, why: "bad".to_owned() }]);
+        search.report(&both, vec![Failure { suspects, refusal: Obstacle::Build.because("bad") }]);
         assert_eq!(search.next(&mut |_| Ok(())), None);
     }
 
@@ -245,16 +319,18 @@ mod tests {
 
     #[test]
     fn only_a_fix_without_another_candidate_is_retried_and_only_once() {
-        let (mut search, reasons) =
-            (Search::new(vec![vec![0, 3], vec![1, 4], vec![2, 5]]), ["wait".to_owned()].into());
-        for (candidate, why) in [(0, "wait"), (1, "wait"), (2, "bad"), (5, "bad")] {
+        let mut search = Search::new(vec![vec![0, 3], vec![1, 4], vec![2, 5]]);
+        let [wait, bad] =
+            &[Obstacle::Wait("serve".into()), Obstacle::Build].map(|obstacle| obstacle.because(""));
+        let reasons = |obstacle: &Obstacle| *obstacle == wait.obstacle;
+        for (candidate, why) in [(0, wait), (1, wait), (2, bad), (5, bad)] {
             search.rule_out(candidate, why);
         }
         let merges = &mut |trial: &Set| if trial.contains(&4) { Err(String::new()) } else { Ok(()) };
         let planned = search.next(merges).unwrap();
         assert_eq!(search.retry(&planned, &reasons), [1].into());
         assert_eq!(search.next(merges), Some([1, 3].into()));
-        search.rule_out(1, "wait");
+        search.rule_out(1, wait);
         assert_eq!(search.retry(&planned, &reasons), Set::new());
     }
 
@@ -283,6 +359,23 @@ mod tests {
         while let Some(trial) = search.next(merges) {
             search.report(&trial, Vec::new());
         }
-        assert_eq!([0, 1, 2].map(|fix| search.result(fix)), [Ok(0), Ok(1), Err("conflict".to_owned())]);
+        assert_eq!(
+            [0, 1, 2].map(|fix| search.result(fix)),
+            [Ok(0), Ok(1), Err(vec![&Obstacle::Conflict.because("conflict")])]
+        );
+    }
+
+    #[test]
+    fn a_candidate_that_one_fix_loses_stays_only_for_another() {
+        let mut search = Search::new(vec![vec![0], vec![0, 1]]);
+        let mut after = |change: &dyn Fn(&mut Search)| {
+            change(&mut search);
+            run(&mut search, &Set::new(), |all, _| all.clone());
+            ([0, 1].map(|fix| search.result(fix).ok()), search.accepted.len())
+        };
+        let unconfirmed = || Obstacle::Unconfirmed.because("");
+        assert_eq!(after(&|search| search.disqualify(0, 0, unconfirmed())), ([None, Some(0)], 1));
+        assert_eq!(after(&|search| search.disqualify(1, 0, unconfirmed())), ([None, Some(1)], 1));
+        assert_eq!(after(&|search| search.allow_unconfirmed(0)), ([Some(0), Some(1)], 2));
     }
 }

@@ -1,0 +1,325 @@
+//! Reads a Go package as declarations that can be compared between versions, whatever their file, order, layout or comments.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use super::source::{is_in_word, words};
+
+/// The name that stands for a package's assembly, C code and embedded files.
+const OTHER_FILES: &str = "files other than Go";
+
+/// The same in each version of a declaration.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key {
+    pub(super) name: String,
+    /// The type of a method, or nothing.
+    pub(super) receiver: String,
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}{}", self.receiver, if self.receiver.is_empty() { "" } else { "." }, self.name)
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Kind {
+    Function,
+    Type,
+    #[default]
+    Value,
+}
+
+/// A function, a type, a constant or a variable.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Item {
+    pub(super) key: Key,
+    pub(super) kind: Kind,
+    digest: u64,
+    /// The fields of a struct that have no tag, with their digests. They matter only where they are used.
+    fields: Vec<(String, u64)>,
+    /// The identifiers in its code that follow no dot, and those that do.
+    pub(super) names: BTreeSet<String>,
+    pub(super) selectors: BTreeSet<String>,
+    /// The path and the name of all that it may use of other packages.
+    pub(super) imported: BTreeSet<(String, String)>,
+    /// The fields and variables to which it gives a value.
+    pub(super) assigned: BTreeSet<String>,
+    /// The methods of the interfaces in it.
+    pub(super) required: BTreeSet<String>,
+}
+
+impl Item {
+    pub(super) fn words(&self) -> impl Iterator<Item = &String> {
+        self.names.iter().chain(&self.selectors)
+    }
+}
+
+/// The declarations of a file.
+pub(super) type Items = Vec<Rc<Item>>;
+
+#[derive(Debug, Default)]
+pub(super) struct Package {
+    pub(super) files: BTreeMap<PathBuf, Items>,
+    /// Several files may declare a key, under different constraints.
+    pub(super) items: BTreeMap<Key, Items>,
+}
+
+impl Package {
+    pub(super) fn new(files: BTreeMap<PathBuf, Items>) -> Self {
+        let mut items = BTreeMap::<_, Items>::new();
+        for item in files.values().flatten() {
+            items.entry(item.key.clone()).or_default().push(Rc::clone(item));
+        }
+        Self { files, items }
+    }
+
+    pub(super) fn get(&self, key: &Key) -> &[Rc<Item>] {
+        self.items.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a declaration differs for code that has these `words`.
+    pub(super) fn differs(&self, other: &Self, key: &Key, words: Option<&BTreeSet<String>>) -> bool {
+        let form = |item: &Rc<Item>| {
+            let used = item.fields.iter().filter(|(name, _)| words.is_none_or(|words| words.contains(name)));
+            (item.digest, used.map(|(_, digest)| *digest).collect::<Vec<_>>())
+        };
+        let [ours, theirs] =
+            [self, other].map(|side| side.get(key).iter().map(form).collect::<BTreeSet<_>>());
+        ours != theirs
+    }
+
+    /// The declarations that the other version adds, removes or changes.
+    pub(super) fn changed(&self, other: &Self) -> BTreeSet<Key> {
+        self.items
+            .keys()
+            .chain(other.items.keys())
+            .filter(|key| self.differs(other, key, None))
+            .cloned()
+            .collect()
+    }
+}
+
+pub(super) fn digest(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
+/// A file that is not Go, or the C code in one that is.
+pub(super) fn other_file(content: &[u8]) -> Rc<Item> {
+    let key = Key { name: OTHER_FILES.to_owned(), ..Key::default() };
+    Rc::new(Item { key, digest: digest(content), ..Item::default() })
+}
+
+fn is_word(token: &str) -> bool {
+    token.starts_with(|first: char| is_in_word(first) && !first.is_ascii_digit())
+}
+
+/// Words, literals, directives and single signs, with the semicolons that the compiler inserts at the ends of lines.
+fn tokens(mut text: &str) -> Vec<&str> {
+    let mut all = Vec::<&str>::new();
+    while let Some(first) = text.chars().next() {
+        let length = match super::source::opaque_length(text) {
+            0 if is_in_word(first) => text.find(|letter| !is_in_word(letter)).unwrap_or(text.len()),
+            0 if text.starts_with("++") || text.starts_with("--") => 2,
+            length => length.max(first.len_utf8()),
+        };
+        let token;
+        (token, text) = text.split_at(length);
+        let ends_statement = |last: &&str| {
+            last.starts_with(|first| is_in_word(first) || ")]}\"'`".contains(first))
+                || ["++", "--"].contains(last)
+        };
+        match token {
+            "\n" if all.last().is_some_and(ends_statement) => all.push(";"),
+            "}" if all.ends_with(&["interface", "{"]) => drop(all.splice(all.len() - 2.., ["any"])),
+            "}" | ")" if matches!(all.last(), Some(&(";" | ","))) => {
+                drop(all.splice(all.len() - 1.., [token]));
+            }
+            _ if token.starts_with("//go:") && !token.starts_with("//go:generate") => {
+                all.push(token.trim_end());
+            }
+            _ if first.is_whitespace() || first == '\u{feff}' || first == '/' && length > 1 => {}
+            _ => all.push(token),
+        }
+    }
+    all
+}
+
+/// The parts between the semicolons outside of brackets.
+fn statements<'t, 'a>(tokens: &'t [&'a str]) -> impl Iterator<Item = &'t [&'a str]> {
+    let mut depth = 0_usize;
+    let is_end = move |token: &&str| {
+        depth = (depth + usize::from(["(", "[", "{"].contains(token)))
+            .saturating_sub([")", "]", "}"].contains(token).into());
+        depth == 0 && *token == ";"
+    };
+    tokens.split(is_end).filter(|statement| !statement.is_empty())
+}
+
+fn split_directives<'t, 'a>(tokens: &'t [&'a str]) -> (&'t [&'a str], &'t [&'a str]) {
+    tokens.split_at(tokens.iter().take_while(|token| token.starts_with("//")).count())
+}
+
+/// What the declarations of one file share.
+#[derive(Default)]
+struct File<'a> {
+    constraints: Vec<&'a str>,
+    /// The path of each qualifier, and the paths whose qualifier is unknown.
+    imports: BTreeMap<&'a str, &'a str>,
+    unqualified: Vec<&'a str>,
+}
+
+/// The declarations of a Go file.
+pub(super) fn parse(text: &str) -> Items {
+    let (all, mut file, mut items) = (tokens(text), File::default(), Items::new());
+    let qualifiers: BTreeSet<_> = all.windows(2).filter(|pair| pair[1] == ".").map(|pair| pair[0]).collect();
+    for statement in statements(&all) {
+        let (directives, [keyword, rest @ ..]) = split_directives(statement) else { continue };
+        let members = match rest {
+            ["(", members @ .., ")"] if *keyword != "func" => members,
+            _ => rest,
+        };
+        let mut repeated: &[&str] = &[];
+        for (position, member) in statements(members).enumerate() {
+            let (inner, member) = split_directives(member);
+            let directives = &[directives, inner, &[keyword]].concat();
+            match *keyword {
+                "package" => file.constraints.clone_from(directives),
+                "import" => file.import(member, &qualifiers),
+                "func" => items.push(Rc::new(file.function(directives, member))),
+                "type" => items.push(Rc::new(file.kind(directives, member))),
+                _ => {
+                    let count =
+                        member.iter().skip(1).step_by(2).take_while(|token| **token == ",").count() + 1;
+                    let (names, value) = member.split_at(member.len().min(2 * count - 1));
+                    repeated = if value.is_empty() { repeated } else { value };
+                    for (at, name) in names.iter().step_by(2).enumerate() {
+                        let mut item = file.item(name, directives, repeated);
+                        item.digest =
+                            digest((item.digest, at, repeated.contains(&"iota").then_some(position)));
+                        items.push(Rc::new(item));
+                    }
+                }
+            }
+        }
+    }
+    items.extend(text.split_once("\nimport \"C\"").map(|(code, _)| other_file(code.as_bytes())));
+    items
+}
+
+impl<'a> File<'a> {
+    fn import(&mut self, tokens: &[&'a str], qualifiers: &BTreeSet<&'a str>) {
+        let Some((path, alias)) = tokens.split_last().filter(|(_, alias)| **alias != ["_"]) else { return };
+        let path = path.trim_matches(['"', '`']);
+        let is_version =
+            |part: &str| part.strip_prefix('v').is_some_and(|number| number.parse::<u8>().is_ok());
+        let last =
+            path.rsplit('/').find(|part| !is_version(part) || qualifiers.contains(part)).unwrap_or(path);
+        let name = alias.first().copied().or_else(|| words(last).find(|word| qualifiers.contains(word)));
+        match name.filter(|name| *name != "." && !self.imports.contains_key(name)) {
+            Some(name) => drop(self.imports.insert(name, path)),
+            None => self.unqualified.push(path),
+        }
+    }
+
+    fn function(&self, directives: &[&str], tokens: &[&str]) -> Item {
+        let end = tokens.iter().position(|token| *token == ")").filter(|_| tokens[0] == "(");
+        let (receiver, rest) = tokens.split_at(end.map_or(0, |end| end + 1));
+        let (name, rest) = rest.split_first().unwrap_or((&"", &[]));
+        let mut item =
+            Item { kind: Kind::Function, ..self.item(name, directives, &[receiver, rest].concat()) };
+        let owner = receiver.iter().take_while(|token| **token != "[").filter(|token| is_word(token)).last();
+        owner.copied().unwrap_or_default().clone_into(&mut item.key.receiver);
+        item.names.extend((rest.last() != Some(&"}")).then(|| OTHER_FILES.to_owned()));
+        item
+    }
+
+    fn kind(&self, directives: &[&str], tokens: &[&str]) -> Item {
+        let (name, rest) = tokens.split_first().unwrap_or((&"", &[]));
+        let mut item = Item { kind: Kind::Type, ..self.item(name, directives, rest) };
+        if let ["struct", "{", fields @ .., "}"] = rest {
+            let is_plain = |field: &&[&str]| {
+                matches!(field, [name, next, ..] if is_word(name) && ![".", ","].contains(next))
+                    && !field[field.len() - 1].starts_with(['`', '"'])
+            };
+            let (plain, others): (Vec<_>, Vec<_>) = statements(fields).partition(is_plain);
+            item.digest = digest((&self.constraints, others));
+            item.fields = plain.into_iter().map(|field| (field[0].to_owned(), digest(field))).collect();
+        }
+        item
+    }
+
+    fn item(&self, name: &str, directives: &[&str], tokens: &[&str]) -> Item {
+        let [mut names, mut selectors, mut assigned, mut required] = [(); 4].map(|()| BTreeSet::new());
+        let (mut imported, mut is_in_interface) = (BTreeSet::new(), false);
+        for (at, token) in tokens.iter().copied().enumerate() {
+            is_in_interface = token == "interface" || is_in_interface && token != "}";
+            if !is_word(token) {
+                continue;
+            }
+            match &tokens[..at] {
+                [.., before, "."] if *before != "." => {
+                    selectors.insert(token);
+                    imported.extend(self.imports.get(before).map(|path| (*path, token)));
+                }
+                _ => drop(names.insert(token)),
+            }
+            match &tokens[at + 1..] {
+                [":" | "=", next, ..] if *next != "=" => drop(assigned.insert(token)),
+                ["(", ..] if is_in_interface => drop(required.insert(token)),
+                _ => {}
+            }
+        }
+        // The same text means something else once `rand` is another package.
+        let digest = digest((&self.constraints, directives, tokens, &imported));
+        let has_files = directives.iter().any(|line| line.starts_with("//go:embed"))
+            || imported.iter().any(|(path, _)| *path == "C");
+        names.extend(has_files.then_some(OTHER_FILES));
+        imported.extend(
+            self.unqualified.iter().flat_map(|path| names.union(&selectors).map(move |name| (*path, *name))),
+        );
+        let [names, selectors, assigned, required] =
+            [names, selectors, assigned, required].map(|all| all.into_iter().map(str::to_owned).collect());
+        let imported = imported.into_iter().map(|(path, name)| (path.to_owned(), name.to_owned())).collect();
+        let key = Key { name: name.to_owned(), ..Key::default() };
+        Item { key, digest, names, selectors, imported, assigned, required, ..Item::default() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn changed(sides: [&str; 2]) -> String {
+        let [old, new] = sides.map(|text| Package::new([("a.go".into(), parse(text))].into()));
+        old.changed(&new).iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+    }
+
+    const SAMPLE: &str = "package p\r\nimport (\n\t\"a/b\"\n)\n// A.\nfunc (t *T[K]) f(x any) {\n\tb.G( /* c */\n\t\tx,\n\t)\n}\nvar (\n\tc, d = `\nfunc`, '\\''\n)\n";
+
+    #[test]
+    fn layout_order_and_comments_change_nothing() {
+        let other = "package p; import \"a/b\"; var c, d = `\nfunc`, '\\''; func (t *T[K]) f(x interface{}) { b.G(x) }";
+        assert_eq!(changed([SAMPLE, other]), "");
+        assert_eq!(changed([SAMPLE, ""]), "c d T.f");
+    }
+
+    #[test]
+    fn the_same_text_may_have_another_meaning() {
+        assert_eq!(changed([SAMPLE, &SAMPLE.replace("a/b", "other/b/v2")]), "T.f");
+        assert_eq!(changed([SAMPLE, &format!("//go:build debug\n{SAMPLE}")]), "c d T.f");
+        assert_eq!(changed(["const (a = iota; b; z = 1)", "const (a = iota; n; b; z = 1)"]), "b n");
+        assert_eq!(changed(["var a, b = f()", "var b, a = f()"]), "a b");
+    }
+
+    #[test]
+    fn any_part_of_a_file_can_be_read() {
+        for (start, end) in (0..SAMPLE.len()).flat_map(|end| (0..=end).map(move |start| (start, end))) {
+            let text = [&SAMPLE[..start], "ä", &SAMPLE[end..]].concat();
+            assert_eq!(changed([&text, &text]), "");
+        }
+    }
+}
