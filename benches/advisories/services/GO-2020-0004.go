@@ -31,5 +31,7 @@ func opens(listen func(string, string, http.Handler, ...string) error) bool {
 
 var probes = attacks{
 	"plain": func() bool { return opens(new(nanoauth.Auth).ListenAndServe) },
-	"tls":   func() bool { return opens((&nanoauth.Auth{Certificate: must(nanoauth.Generate("localhost"))}).ListenAndServeTLS) },
+	"tls": func() bool {
+		return opens((&nanoauth.Auth{Certificate: must(nanoauth.Generate("localhost"))}).ListenAndServeTLS)
+	},
 }

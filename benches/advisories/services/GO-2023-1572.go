@@ -17,7 +17,7 @@ func file(widths, strip uint32) *bytes.Reader {
 }
 
 func use() any {
-	return []any{must(tiff.DecodeConfig(file(1, 1))).Width, must(tiff.Decode(file(1, 1)))}
+	return []any{must(tiff.DecodeConfig(file(1, 1))).Width, must(tiff.Decode(file(1, 1))).At(0, 0)}
 }
 
 var probes = attacks{

@@ -19,6 +19,6 @@ func use() any {
 var probes = attacks{
 	"any": func() bool { return protojson.Unmarshal([]byte(`{"field":}`), new(anypb.Any)) == nil },
 	"unknown": func() bool {
-		return lenient.Unmarshal([]byte(`{"outer":{"inner":}`), new(sourcecontextpb.SourceContext)) == nil
+		return lenient.Unmarshal([]byte(`{"a":{"b":{"c":},"d":}}`), new(sourcecontextpb.SourceContext)) == nil
 	},
 }

@@ -16,7 +16,7 @@ func mangles(document string, path ...string) func() bool {
 }
 
 var probes = attacks{
-	"element": mangles(`{"tags":[nope]}`, "tags", "[0]"),
+	"element": mangles(`{"[0]":`, "[0]"),
 	"key":     mangles(`{"user":`, "user"),
 	"parent":  mangles(`{"user": `, "user", "token"),
 }
