@@ -1,7 +1,7 @@
 //! The readers that identify programs and jars.
 
-use suture_builder::Contents;
 use suture_classes::jar::Jar;
+use suture_identify::Contents;
 
 /// Reads bytes as a program, and as a jar whose comment is its file name.
 ///

@@ -16,7 +16,8 @@ const ENGINES: [&str; 10] = [
     "suture-process",
 ];
 /// The crates that may use them: those that read a payload, make one or carry one out, and the command line.
-const AT_THE_SEAM: [&str; 4] = ["suture-bundle", "suture-builder", "suture-host", "suture"];
+const AT_THE_SEAM: [&str; 6] =
+    ["suture-bundle", "suture-identify", "suture-builder", "suture-backport", "suture-host", "suture"];
 /// The ways to an engine through those crates.
 const NAMES: [&str; 7] = [
     "engine::jvm",

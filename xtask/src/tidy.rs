@@ -53,8 +53,7 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
 }
 
 /// Checks dependency directions: all crates may use core, and only apps may use the simulator and
-/// system crates. A crate's folder is its layer. `suture-host` is above the other system crates, and
-/// `suture-os` below them.
+/// system crates. A crate's folder is its layer. Some system crates are above or below the others.
 fn directions(manifests: &[Source]) -> Vec<String> {
     let layers: BTreeMap<&str, Layer> = manifests
         .iter()
@@ -76,7 +75,9 @@ fn directions(manifests: &[Source]) -> Vec<String> {
 enum Layer {
     Core,
     Os,
+    Identify,
     System,
+    Backport,
     Host,
     Sim,
     Apps,
@@ -88,6 +89,8 @@ impl Layer {
         match (folders.next()?, folders.next()?) {
             ("core", _) => Some(Self::Core),
             ("system", "suture-os") => Some(Self::Os),
+            ("system", "suture-identify") => Some(Self::Identify),
+            ("system", "suture-backport") => Some(Self::Backport),
             ("system", "suture-host") => Some(Self::Host),
             ("system", _) => Some(Self::System),
             ("sim", _) => Some(Self::Sim),

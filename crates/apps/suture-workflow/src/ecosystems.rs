@@ -13,11 +13,11 @@ use std::path::{Path, PathBuf};
 
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::incoming::compare;
-use suture_builder::identifiers::{Crates, Debian, Go, Identifier, Maven};
 use suture_builder::{BuildError, Origins};
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::Failure;
 use suture_host::pipeline::{ProjectFix, Subject};
+use suture_identify::identifiers::{Crates, Debian, Go, Identifier, Maven};
 use suture_proposal::advisories::{Advisories, Matches};
 
 use self::debian::Archives;

@@ -21,10 +21,10 @@ mod versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use suture_builder::identifiers::Crates;
 use suture_fleet_api::scan::{FileScan, Impact, Scan, Vulnerability};
 use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile, Service};
 use suture_host::software::Running;
+use suture_identify::identifiers::Crates;
 use suture_proposal::advisories::Advisories;
 use suture_proposal::restart::Rebuild;
 use suture_proposal::update::Update;

@@ -7,6 +7,7 @@ use suture_elf::Build;
 use suture_elf::debug::DebugSections;
 use suture_elf::runtime::Runtime;
 use suture_go::GoBuild;
+use suture_identify::is_jar;
 
 use crate::error::BuildError;
 use crate::go::{self, Links};
@@ -82,11 +83,6 @@ pub(crate) fn remove_if_go(scratch: &Scratch, artifact: &Path) -> Result<(), Bui
         std::fs::remove_file(&path).map_err(BuildError::doing("removing the program of an earlier build"))?;
     }
     Ok(())
-}
-
-/// Whether a file is a jar, and not just any zip.
-pub fn is_jar(content: &[u8]) -> bool {
-    suture_classes::jar::is_one(content) && Runtime::of_file(content) == Some(Runtime::Jvm)
 }
 
 /// Refuses a file of a JVM that is no jar, and one of Go that takes no patch.

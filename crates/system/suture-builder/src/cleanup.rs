@@ -53,7 +53,7 @@ impl Drop for Cleanup {
 }
 
 /// Runs a download to its end, or until `may_go_on` is false. It doesn't outlive this process.
-pub(crate) fn download(
+pub fn download(
     command: &mut Command,
     timeout: Duration,
     may_go_on: impl Fn() -> bool,

@@ -163,13 +163,13 @@ impl BuildError {
     }
 
     /// Attaches the name of the failed step to an I/O error. For `map_err`.
-    pub(crate) fn doing(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+    pub fn doing(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let what = what.into();
         move |error| Self::Failed { what, error }
     }
 
     /// Whether the network, the machine or its tools may be the cause, so that a later attempt can succeed.
-    pub(crate) fn may_be_transient(&self) -> bool {
+    pub fn may_be_transient(&self) -> bool {
         match self {
             Self::Port(error) => matches!(error, PortError::NoCommit { .. } | PortError::NoTwin { .. }),
             Self::Go(error) => matches!(error, GoError::NoModule { .. } | GoError::FromDirectory { .. }),

@@ -1,16 +1,15 @@
 //! Gives builds of Go their link maps. A wrapper of `go` keeps what each link was made from, and changes no result.
 
-pub(crate) mod files;
+pub mod files;
 pub(crate) mod findings;
-pub(crate) mod fixes;
 pub(crate) mod flags;
 pub(crate) mod identify;
-pub(crate) mod modules;
+pub mod modules;
 mod port;
 pub(crate) mod recipe;
-pub(crate) mod requirements;
-pub(crate) mod suite;
-pub(crate) mod versions;
+pub mod requirements;
+pub mod suite;
+pub mod versions;
 
 use std::fs;
 use std::io;

@@ -24,7 +24,8 @@ mod artifact;
 mod build_path;
 pub mod cache;
 mod cargo_settings;
-mod cleanup;
+pub mod changes;
+pub mod cleanup;
 mod command;
 mod coverage;
 mod crate_hashes;
@@ -32,15 +33,14 @@ mod crate_lock;
 mod crate_versions;
 mod environment;
 mod error;
-mod go;
+pub mod go;
 mod interrupt;
 mod isolated;
 mod module_fix;
 mod package;
 mod package_file;
 mod parts;
-mod patch;
-mod ports;
+pub mod patch;
 mod provenance;
 mod release;
 mod revision;
@@ -50,35 +50,31 @@ mod sandbox;
 mod scratch;
 pub mod series;
 mod test_build;
+pub mod test_run;
 mod tree;
 mod twin;
 pub mod update;
 mod wrappers;
 
-pub use artifact::is_jar;
-pub use cleanup::WorkDirectory;
 pub use coverage::Coverage;
 pub use crate_versions::{has_locked_crates, update_crates};
+pub use error::go::explained;
 pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};
-pub use go::fixes::GoFixes;
 pub use go::identify::Identified;
 pub use go::modules::newest_go_release;
 pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
 pub use module_fix::ModuleFix;
+pub use package::maven;
 pub use package::{
-    Contents, Database, Fix, Installed, JarFixes, Jars, Listing, News, Offers, Origins, PackageOrder,
-    Program, Release, Remedy, Replaced, System, Unknown, Upgrade, Waiting, build_package, identifiers,
-    installed, is_newer, is_rebuild, news, package_series, prepare_package, program_of, source_change,
-    update_cves,
+    Fix, Installed, Jars, Listing, News, Offers, Origins, PackageOrder, Program, Release, System, Upgrade,
+    Waiting, build_package, installed, is_newer, is_rebuild, news, package_series, prepare_package,
+    program_of, source_change, update_cves,
 };
 pub use package_file::PackageFile;
-pub use ports::blame::Complaint;
-pub use ports::judge::Judge;
-pub use ports::{FixState, Ports, Trial};
 pub use provenance::{Provenance, Record, Shipped, Tool};
 pub use rewrite::{Decisions, Rewritten};
-pub use sandbox::require_sandbox;
+pub use sandbox::{downloader, require_sandbox};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -183,9 +179,10 @@ pub struct Builds {
     isolated: Option<Isolated>,
     /// How a Go program matches the running one, unless it is identical.
     proof: Option<Proof>,
-    /// If only some of its packages are built, their main package and the reason.
+    /// The main package, if only some packages are built.
     parts: Option<Parts>,
-    why_partial: Option<String>,
+    /// Why only some packages are built, if so.
+    pub why_partial: Option<String>,
 }
 
 impl Builds {

@@ -12,5 +12,5 @@ pub struct ModuleFix {
     /// The versions that it contains in full, including the dependencies that they require.
     pub raised: Vec<Component>,
     /// The required versions of the Go modules that the program doesn't link so far.
-    pub(crate) unlinked: BTreeMap<String, String>,
+    pub unlinked: BTreeMap<String, String>,
 }

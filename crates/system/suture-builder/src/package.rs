@@ -11,12 +11,11 @@
 //! file or the next fix. [`Distribution`] is the interface to one family of distributions.
 
 mod built;
-mod contents;
 mod debian;
 mod distribution;
 mod jar_coverage;
 mod jars;
-mod maven;
+pub mod maven;
 mod program;
 mod proof;
 mod root;
@@ -35,17 +34,15 @@ use crate::provenance::{Provenance, Shipped};
 use crate::series::{self, Series};
 use crate::{Pair, Stage, artifact, patch};
 use built::Built;
-pub use contents::{Contents, Remedy, Unknown, identifiers};
 use debian::Debian;
 pub(crate) use debian::release::fetch as fetch_packages;
 pub use debian::{
-    Database, Installed, Listing, News, Offers, Replaced, System, Upgrade, Waiting, installed, is_newer,
-    is_rebuild, news, update_cves,
+    Installed, Listing, News, Offers, System, Upgrade, Waiting, installed, is_newer, is_rebuild, news,
+    update_cves,
 };
 pub use distribution::Origins;
 use distribution::{Distribution, Package};
 pub use jars::{Jars, Release, source_change};
-pub use maven::fixes::JarFixes;
 pub(crate) use maven::release::fetch as fetch_jars;
 pub use program::{Program, program_of};
 use root::Root;

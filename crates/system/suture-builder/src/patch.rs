@@ -76,13 +76,13 @@ pub(crate) fn between(name: &str, [old, new]: &[PathBuf; 2]) -> Result<Vec<u8>, 
 }
 
 /// Merges the change from the second text to the third into the first. `None` if they conflict.
-pub(crate) fn merge(sides: [&[u8]; 3]) -> Result<Option<Vec<u8>>, BuildError> {
+pub fn merge(sides: [&[u8]; 3]) -> Result<Option<Vec<u8>>, BuildError> {
     let (merged, has_conflicts) = compare("diff3", &["--merge", "--show-overlap"], &sides)?;
     Ok((!has_conflicts).then_some(merged))
 }
 
 /// The lines that each hunk of a diff without context removes and adds, counted from 0.
-pub(crate) fn hunks(sides: [&[u8]; 2]) -> Result<Vec<[Range<usize>; 2]>, BuildError> {
+pub fn hunks(sides: [&[u8]; 2]) -> Result<Vec<[Range<usize>; 2]>, BuildError> {
     let range = |word: &str| {
         let (first, len) = word.split_once(',').unwrap_or((word, "1"));
         let (first, len): (usize, usize) = (first.parse().ok()?, len.parse().ok()?);

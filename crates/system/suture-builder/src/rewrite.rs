@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use crate::sandbox::files;
 use crate::wrappers::quoted;
-use crate::{BuildError, Builds, Complaint, Pair, command, patch};
+use crate::{BuildError, Builds, Pair, command, patch};
 
 macro_rules! embedded {
     ($directory:literal: $($name:literal)*) => {
@@ -51,13 +51,6 @@ fn failed() -> impl FnOnce(io::Error) -> BuildError {
 impl Builds {
     /// Rewrites the last fix, and builds the result. The record still names that fix.
     pub fn rewrite(&mut self, decisions: &Decisions) -> Result<Rewritten, BuildError> {
-        self.rewrite_and_build(decisions).or_else(|error| {
-            let why = Complaint::of_error(error)?.swap_remove(0).refusal.why;
-            Ok(Rewritten { obstacles: [(String::new(), why)].into(), ..Rewritten::default() })
-        })
-    }
-
-    fn rewrite_and_build(&mut self, decisions: &Decisions) -> Result<Rewritten, BuildError> {
         let mut result = self.watch.staged(&mut |_| (), |_| self.ask_rewriter(decisions))?;
         let (text, tree, mut diff) = (self.scratch.path("rewritten"), self.scratch.tree(), Vec::new());
         // A program from the sandbox has chosen these paths, so `patch` writes them.

@@ -7,7 +7,7 @@ use suture_elf::debug::{DebugInfo, DebugSections};
 use suture_elf::runtime::{GoBuildInfo, Runtime};
 use suture_elf::{Build, notes, twin};
 
-use crate::artifact::is_jar;
+use suture_identify::is_jar;
 
 /// A build of Go with the ids of the `running` one, if all else that is loaded is equal.
 /// Its id also depends on paths and on flags that change no code. That of a jar depends on its manifest.

@@ -107,7 +107,7 @@ pub fn require_sandbox() -> Result<(), BuildError> {
 }
 
 /// A command for a program that downloads. The user of the sandbox must be able to read its files.
-pub(crate) fn downloader(program: &str) -> Command {
+pub fn downloader(program: &str) -> Command {
     let mut command = Command::new("/bin/sh");
     command.args(["-c", r#"umask go+rx; exec "$0" "$@""#, program]);
     command

@@ -11,13 +11,13 @@ use suture_proposal::upstream::TestOutcome;
 
 use crate::go::files::test_files;
 use crate::go::suite::Package;
-use crate::ports::testing::{self, Outcomes, not_run};
 use crate::sandbox::{Mount, Sandbox, files};
+use crate::test_run::{self, Outcomes, not_run};
 use crate::wrappers::quoted;
 use crate::{BuildError, Builds, Recipe, patch};
 
 /// Each attempt leaves out the declarations that the last one could not compile.
-const ATTEMPTS_MAX: usize = 5;
+const ATTEMPTS_MAX: usize = 8;
 /// The tests may require more modules, which must not get into the `go.mod` of the program.
 const REQUIREMENTS: [(&str, &str); 2] = [("go.mod", "suture-test.mod"), ("go.sum", "suture-test.sum")];
 const PROGRAM: &str = "package.test";
@@ -28,7 +28,7 @@ fn failed() -> impl FnOnce(io::Error) -> BuildError {
 
 impl Builds {
     /// Runs the tests on the source with this fix, which may be empty.
-    pub(crate) fn test(
+    pub fn test(
         &mut self,
         fix: &[u8],
         mut package: Package,
@@ -112,7 +112,8 @@ impl Builds {
                 .map_err(failed())?;
             isolated.prepare_for(&download, watch, scratch, modules.mounts())?;
             let Some(sandbox) = scratch.sandbox() else { break };
-            let Err(output) = testing::compile(watch, (sandbox, &script), deadline).map_err(failed())? else {
+            let Err(output) = test_run::compile(watch, (sandbox, &script), deadline).map_err(failed())?
+            else {
                 return Ok(dropped);
             };
             output.lines().find(|line| !line.starts_with('#')).unwrap_or_default().clone_into(&mut last);
@@ -133,7 +134,7 @@ impl Builds {
         fs::write(work.path().join(PROGRAM), files::read(&self.scratch.temporary(), PROGRAM.as_ref())?)?;
         fs::remove_file(self.scratch.temporary().join(PROGRAM))?;
         fs::set_permissions(work.path().join(PROGRAM), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
-        testing::provide(&mut sandbox, work.path())?;
+        test_run::provide(&mut sandbox, work.path())?;
         sandbox.mount(
             "/tmp/package",
             if package.data.is_dir() { Mount::ReadOnly(package.data.clone()) } else { Mount::Empty },
@@ -144,8 +145,8 @@ impl Builds {
                 quoted(format!("^{name}$").as_ref())
             );
             let has_run = |said: &str| said.contains(&format!("--- PASS: {name} "));
-            let (outcome, said) = testing::outcome(&self.watch, (&sandbox, &script), deadline, &has_run)?;
-            let has_begun = said.contains("=== RUN") || said.len() as u64 >= testing::OUTPUT_BYTES_MAX;
+            let (outcome, said) = test_run::outcome(&self.watch, (&sandbox, &script), deadline, &has_run)?;
+            let has_begun = said.contains("=== RUN") || said.len() as u64 >= test_run::OUTPUT_BYTES_MAX;
             if outcome == TestOutcome::Failed && !has_begun {
                 // The package's startup code has failed, which may take long, and would do so for each test.
                 for name in pending {

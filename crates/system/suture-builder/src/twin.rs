@@ -28,7 +28,7 @@ impl Order<'_> {
     }
 
     /// Whether it is known before any build that the twin will be partial.
-    pub(crate) fn needs_parts(&self) -> bool {
+    pub fn needs_parts(&self) -> bool {
         self.open_recipe().is_some_and(|recipe| recipe.against_whole().is_some())
     }
 }
@@ -43,7 +43,7 @@ impl Recipe<'_> {
 
 impl Builds {
     /// As [`Self::start_sandboxed`]. If the whole program can't be rebuilt, the packages of these modules are.
-    pub(crate) fn start_with_parts(
+    pub fn start_with_parts(
         order: Order<'_>,
         fix: &[u8],
         mut modules: BTreeSet<String>,

@@ -14,7 +14,7 @@ use suture_classes::jar::{self, Jar};
 use suture_elf::notes::identity;
 use suture_os::command::{self, Leftovers};
 
-use crate::Contents;
+use suture_identify::Contents;
 
 const DEB_MAGIC: &[u8] = b"!<arch>\ndebian-binary";
 const UNPACK_TIMEOUT: Duration = Duration::from_mins(10);

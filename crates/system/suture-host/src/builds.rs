@@ -19,7 +19,7 @@ pub enum Tree<'a> {
     /// The user's.
     Own(&'a Path),
     /// One that only names the modules of a Go program.
-    Derived(suture_builder::WorkDirectory),
+    Derived(suture_builder::cleanup::WorkDirectory),
 }
 
 impl<'a> Tree<'a> {
@@ -33,7 +33,7 @@ impl<'a> Tree<'a> {
         let written = Recipe::of(running.unwrap_or_default())
             .and_then(|recipe| recipe.as_in(command).write_tree(directory.path()));
         written
-            .map(|()| Self::Derived(suture_builder::WorkDirectory::new(directory)))
+            .map(|()| Self::Derived(suture_builder::cleanup::WorkDirectory::new(directory)))
             .map_err(|error| failure(&error))
     }
 

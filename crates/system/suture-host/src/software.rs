@@ -12,8 +12,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
 
-use suture_builder::Database;
 use suture_fleet_api::software::{LoadedFile, PackagedUnit, Service};
+use suture_identify::debian::Database;
 use suture_livepatch::modules::Module;
 use suture_os::process;
 use suture_process::TargetProcess;

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use suture_builder::ModuleChange;
-use suture_builder::identifiers::Crates;
 use suture_fleet_api::software::{Component, Gap, LoadedFile};
 use suture_host::Failure;
 use suture_host::pipeline::{Project, Subject};
+use suture_identify::identifiers::Crates;
 use suture_proposal::advisories::Matches;
 
 use super::{Job, Lookup, Registry, Rehearsal};

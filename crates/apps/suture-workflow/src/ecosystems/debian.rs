@@ -6,13 +6,13 @@ mod changes;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use suture_builder::identifiers::Debian;
 use suture_builder::{Offers, Upgrade, is_rebuild};
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile};
 use suture_host::Failure;
 use suture_host::pipeline::{PackageFix, Subject};
+use suture_identify::identifiers::Debian;
 use suture_proposal::advisories::Matches;
 use suture_proposal::update::Step;
 

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use suture_builder::ModuleChange;
-use suture_builder::identifiers::Go;
 use suture_fleet_api::software::Component;
 use suture_host::Failure;
 use suture_host::pipeline::Subject;
+use suture_identify::identifiers::Go;
 
 use super::{Job, Registry, Rehearsal};
 

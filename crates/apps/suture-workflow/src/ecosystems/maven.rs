@@ -5,10 +5,10 @@ use std::path::Path;
 
 use suture_advisory::incoming::FixLocation;
 use suture_builder::Release;
-use suture_builder::identifiers::Maven;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::pipeline::{PackageFix, Subject};
 use suture_host::{Failure, files};
+use suture_identify::identifiers::Maven;
 use suture_proposal::rehearsal;
 
 use super::{Job, Registry, Rehearsal, package};

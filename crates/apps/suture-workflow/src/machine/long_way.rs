@@ -25,7 +25,7 @@ pub(crate) fn build(
     const REQUEST: &str = "request.json";
     let request = serde_json::to_vec(&request.into())
         .map_err(|error| Failure::usage("the build request can't be written").why(&error))?;
-    let work = suture_builder::WorkDirectory::new(scratch()?);
+    let work = suture_builder::cleanup::WorkDirectory::new(scratch()?);
     write(&work.path().join(REQUEST), 0o644, request)?;
     marks.map_or(Ok(()), |marks| write(&work.path().join(PROJECT_FILE), 0o644, marks))?;
     let mut outcome =

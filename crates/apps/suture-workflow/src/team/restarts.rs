@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use suture_builder::Contents;
 use suture_bundle::update::Packaging;
 use suture_fleet_api::instance::is_instance;
 use suture_fleet_api::proposal::{Proposal, Readiness};
@@ -12,6 +11,7 @@ use suture_fleet_api::view::{FleetView, RolloutState};
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_host::comparison::build_id;
+use suture_identify::Contents;
 use suture_proposal::marks;
 use suture_proposal::plan::Nodes;
 use suture_proposal::restart::{Constraints, ECOSYSTEMS, Planner, daemon};

@@ -45,7 +45,7 @@ pub enum GoError {
 }
 
 /// An obstacle with its symbol, or with its package and a dot.
-pub(crate) fn explained(symbol: &str, why: &str) -> String {
+pub fn explained(symbol: &str, why: &str) -> String {
     let text =
         if symbol.is_empty() { why.to_owned() } else { format!("`{}`: {why}", symbol.trim_end_matches('.')) };
     suture_text::page::clean(&text)

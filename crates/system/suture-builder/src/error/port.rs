@@ -25,7 +25,8 @@ pub enum PortError {
 }
 
 impl PortError {
-    pub(crate) fn conflict(file: &Path, origin: &str) -> Self {
+    /// A conflict in a file with a change from `origin`.
+    pub fn conflict(file: &Path, origin: &str) -> Self {
         Self::Conflict { file: file.display().to_string(), origin: origin.to_owned() }
     }
 

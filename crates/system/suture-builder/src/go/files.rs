@@ -6,31 +6,36 @@ use std::path::{Path, PathBuf};
 
 const SOURCES: [&str; 7] = ["go", "s", "S", "c", "cc", "cpp", "h"];
 
-pub(super) fn is_go(file: &Path) -> bool {
+/// Whether a file is Go source.
+pub fn is_go(file: &Path) -> bool {
     file.extension().is_some_and(|own| own == "go")
 }
 
-pub(super) fn go_files(directory: &Path) -> impl Iterator<Item = PathBuf> {
+/// The Go files of a package, without its tests.
+pub fn go_files(directory: &Path) -> impl Iterator<Item = PathBuf> {
     let files = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     files.filter(|file| is_go(file) && !is_test(file))
 }
 
-pub(crate) fn test_files(directory: &Path) -> impl Iterator<Item = PathBuf> {
+/// The test files of a package.
+pub fn test_files(directory: &Path) -> impl Iterator<Item = PathBuf> {
     let files = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     files.filter(|file| is_test(file))
 }
 
-pub(super) fn has_go_files(directory: &Path) -> bool {
+/// Whether a directory is a package.
+pub fn has_go_files(directory: &Path) -> bool {
     go_files(directory).next().is_some()
 }
 
-pub(super) fn is_test(file: &Path) -> bool {
+/// Whether a file has tests.
+pub fn is_test(file: &Path) -> bool {
     file.to_string_lossy().ends_with("_test.go")
 }
 
 /// The files of a package that a build may read: its sources, and all below it if it embeds some.
 /// With `subpackages`, also those of the packages below it in the same module.
-pub(super) fn built_from(module: &Path, subpackages: bool) -> BTreeSet<PathBuf> {
+pub fn built_from(module: &Path, subpackages: bool) -> BTreeSet<PathBuf> {
     let embeds = |file: PathBuf| {
         fs::read(file).is_ok_and(|text| {
             [b"\n//go:embed ", b"\t//go:embed "]

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use semver::Version;
 use suture_elf::runtime::GoModuleVersion;
+use suture_identify::NO_VERSION;
 use suture_os::command::Run;
 
 use crate::error::{BuildError, GoError};
@@ -18,16 +19,14 @@ use crate::wrappers::quoted;
 use crate::{cleanup, tree};
 
 /// The name of the standard library, whose versions are those of the toolchain.
-pub(crate) const STANDARD: &str = "std";
-/// `go.mod` requires this version of a module that exists only as a replacement.
-pub(crate) const NO_VERSION: &str = "-00010101000000-000000000000";
+pub const STANDARD: &str = "std";
 const FETCH_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// A module of a program, with its replacement.
-pub(crate) type Linked<'d> = (GoModuleVersion<'d>, Option<GoModuleVersion<'d>>);
+pub type Linked<'d> = (GoModuleVersion<'d>, Option<GoModuleVersion<'d>>);
 
 /// Whether a text can be the path or the version of a module. It is then no option, and leaves no directory.
-pub(crate) fn is_path(text: &str) -> bool {
+pub fn is_path(text: &str) -> bool {
     let is_part = |part: &str| {
         part.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_')
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+".contains(&byte))
@@ -61,7 +60,7 @@ pub(crate) fn download_flags() -> &'static str {
 }
 
 /// Has Go fetch a module, and returns its directory.
-pub(crate) fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> {
+pub fn fetch(module: &str, version: &str) -> Result<PathBuf, BuildError> {
     download(module, version, &["mod", "download"], "Dir")
 }
 
@@ -102,7 +101,7 @@ fn download(module: &str, version: &str, command: &[&str], key: &str) -> Result<
 }
 
 /// Reads a version with or without its prefix. Before 1.21, the first release of a line of Go had two numbers.
-pub(crate) fn number(module: &str, version: &str) -> Result<Version, GoError> {
+pub fn number(module: &str, version: &str) -> Result<Version, GoError> {
     let bare = version.trim_start_matches("go").trim_start_matches('v');
     Version::parse(bare).or_else(|_| Version::parse(&format!("{bare}.0"))).map_err(|_| GoError::NoModule {
         name: format!("{module}@{version}").escape_debug().to_string(),
@@ -111,7 +110,7 @@ pub(crate) fn number(module: &str, version: &str) -> Result<Version, GoError> {
 }
 
 /// A version as Go writes it.
-pub(crate) fn spelt(module: &str, version: &Version) -> String {
+pub fn spelt(module: &str, version: &Version) -> String {
     format!("{}{version}", if module == STANDARD { "go" } else { "v" })
 }
 
@@ -125,7 +124,7 @@ pub fn newest_go_release(module: &str, version: &str) -> Option<String> {
 }
 
 /// The stable releases of a module that has this version.
-pub(super) fn releases(module: &str, version: &Version) -> Result<Vec<Version>, GoError> {
+pub fn releases(module: &str, version: &Version) -> Result<Vec<Version>, GoError> {
     let (name, [before, after]) = match module {
         STANDARD => ("golang.org/toolchain", ["v0.0.1-go", ".linux-amd64"]),
         _ => (module, ["v", ""]),
@@ -144,7 +143,7 @@ pub(super) fn releases(module: &str, version: &Version) -> Result<Vec<Version>, 
 }
 
 /// The modules whose files a fix names, each with its version.
-pub(crate) fn named_in(fix: &[u8]) -> BTreeSet<(String, String)> {
+pub fn named_in(fix: &[u8]) -> BTreeSet<(String, String)> {
     files_in(fix).into_iter().map(|[module, version, _]| (module, version)).collect()
 }
 

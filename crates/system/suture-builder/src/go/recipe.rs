@@ -37,7 +37,8 @@ pub(crate) const PARTS: &str = "suture-parts";
 #[derive(Debug, Clone, Copy)]
 pub struct Recipe<'d> {
     pub(crate) program: &'d [u8],
-    pub(crate) info: GoBuildInfo<'d>,
+    /// What the program records about its build.
+    pub info: GoBuildInfo<'d>,
     pub(crate) findings: Findings<'d>,
     /// The linker's options for what the file lacks. In older versions, they move its tables.
     stripping: [Option<&'static str>; 2],
@@ -102,7 +103,7 @@ impl<'d> Recipe<'d> {
     }
 
     /// Its modules with the versions that were found. One that stays unknown has no version.
-    pub(crate) fn modules(&self) -> Vec<Linked<'d>> {
+    pub fn modules(&self) -> Vec<Linked<'d>> {
         let local = self.local_modules();
         let found = |(required, replacement): Linked<'d>| {
             let version = match self.findings.version(required.path) {
@@ -275,7 +276,7 @@ impl<'d> Recipe<'d> {
     }
 
     /// Whether it was built from a list of files, and so has no main module.
-    pub(crate) fn is_from_files(&self) -> bool {
+    pub fn is_from_files(&self) -> bool {
         self.info.package() == Some(FROM_FILES)
     }
 
@@ -333,7 +334,7 @@ impl<'d> Recipe<'d> {
     }
 
     /// Whether the command may compile C.
-    pub(crate) fn has_cgo(&self) -> bool {
+    pub fn has_cgo(&self) -> bool {
         self.info.settings().filter(|(name, _)| *name == "CGO_ENABLED").map(|(_, value)| value).ne(["0"])
     }
 

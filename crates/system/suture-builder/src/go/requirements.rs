@@ -95,7 +95,7 @@ impl GoMod {
 
 /// The `go.mod` files that were read. Each costs two runs of `go`, and the releases of a large program share hundreds.
 #[derive(Default)]
-pub(super) struct GoMods(BTreeMap<(String, String), Arc<GoMod>>);
+pub struct GoMods(BTreeMap<(String, String), Arc<GoMod>>);
 
 impl GoMods {
     fn of(&mut self, module: &str, version: &str) -> Result<Arc<GoMod>, BuildError> {
@@ -112,13 +112,14 @@ fn order(one: &str, other: &str) -> Option<Ordering> {
 }
 
 /// Keeps the higher version of a module, and returns whether that is the new one.
-pub(super) fn raise(versions: &mut BTreeMap<String, String>, module: &str, version: &str) -> bool {
+pub fn raise(versions: &mut BTreeMap<String, String>, module: &str, version: &str) -> bool {
     let is_higher = versions.get(module).is_none_or(|known| order(version, known) == Some(Ordering::Greater));
     versions.extend(is_higher.then(|| (module.to_owned(), version.to_owned())));
     is_higher
 }
 
-pub(super) fn component(name: &str, version: &str) -> Component {
+/// A module as a component.
+pub fn component(name: &str, version: &str) -> Component {
     Component {
         ecosystem: Ecosystem::Go,
         name: name.to_owned(),
@@ -129,7 +130,7 @@ pub(super) fn component(name: &str, version: &str) -> Component {
 
 impl Recipe<'_> {
     /// Adds the linked modules that the new versions require in a higher version, as Go's version selection does.
-    pub(super) fn with_requirements(
+    pub fn with_requirements(
         &self,
         changes: &[ModuleChange],
         files: &mut GoMods,

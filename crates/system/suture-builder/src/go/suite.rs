@@ -28,6 +28,11 @@ enum Kind {
 }
 
 impl Kind {
+    fn is_test(&self) -> bool {
+        let rest = if let Self::Function(name) = self { name.strip_prefix("Test") } else { None };
+        rest.is_some_and(|rest| rest != "Main" && !rest.starts_with(char::is_lowercase))
+    }
+
     fn names(&self) -> &[String] {
         match self {
             Self::Frame | Self::Import(_) => &[],
@@ -37,16 +42,18 @@ impl Kind {
     }
 }
 
-pub(crate) fn is_in_word(letter: char) -> bool {
+/// Whether a letter can be in an identifier.
+pub fn is_in_word(letter: char) -> bool {
     letter.is_alphanumeric() || letter == '_'
 }
 
-pub(crate) fn words(code: &str) -> impl Iterator<Item = &str> {
+/// The identifiers, keywords and numbers in some code.
+pub fn words(code: &str) -> impl Iterator<Item = &str> {
     code.split(|letter| !is_in_word(letter)).filter(|word| !word.is_empty())
 }
 
 /// The length of the comment or literal with which a text begins, or 0.
-pub(crate) fn opaque_length(text: &str) -> usize {
+pub fn opaque_length(text: &str) -> usize {
     let until =
         |end: &str, from: usize| text[from..].find(end).map_or(text.len(), |at| from + at + end.len());
     match text.as_bytes() {
@@ -167,18 +174,16 @@ fn changed(old: &[Part], new: &[Part]) -> BTreeSet<Kind> {
 }
 
 /// The tests that a change of a file adds or alters, also through a table, each with whether it was there before.
-pub(crate) fn changed_tests([old, new]: &[String; 2]) -> Vec<(bool, String)> {
+pub fn changed_tests([old, new]: &[String; 2]) -> Vec<(bool, String)> {
     let [old, new] = [old, new].map(|text| parse(text));
     let changed = changed(&old, &new);
     let tables: Vec<_> =
         changed.iter().filter(|kind| matches!(kind, Kind::Variables(_))).flat_map(Kind::names).collect();
     let test = |part: &Part| {
         let Kind::Function(name) = &part.kind else { return None };
-        let is_test = name
-            .strip_prefix("Test")
-            .is_some_and(|rest| rest != "Main" && !rest.starts_with(char::is_lowercase));
         let differs = changed.contains(&part.kind) || tables.iter().any(|table| part.words.contains(*table));
-        (is_test && differs).then(|| (old.iter().any(|other| other.kind == part.kind), name.clone()))
+        (part.kind.is_test() && differs)
+            .then(|| (old.iter().any(|other| other.kind == part.kind), name.clone()))
     };
     new.iter().filter_map(test).collect()
 }
@@ -196,21 +201,24 @@ type Place = (usize, usize);
 
 /// The test files of one package, from several versions.
 #[derive(Default)]
-pub(crate) struct Suite {
+pub struct Suite {
     files: Vec<File>,
     /// The parts that don't compile, with the compiler's message.
     broken: BTreeMap<Place, String>,
 }
 
 /// The tests of one package.
-pub(crate) struct Package {
-    pub(crate) import: String,
+pub struct Package {
+    /// Its import path.
+    pub import: String,
     /// Its directory, as a fix names it.
-    pub(crate) place: PathBuf,
+    pub place: PathBuf,
     /// Its directory in the release whose `testdata` the tests read.
-    pub(crate) data: PathBuf,
-    pub(crate) suite: Suite,
-    pub(crate) tests: BTreeSet<String>,
+    pub data: PathBuf,
+    /// Its test files.
+    pub suite: Suite,
+    /// The names of the tests to run.
+    pub tests: BTreeSet<String>,
 }
 
 /// The files to compile.
@@ -223,7 +231,7 @@ pub(crate) struct Extract {
 
 impl Suite {
     /// Adds a file. What it changes of the `old` text takes precedence over all else, and then a higher `layer` does.
-    pub(crate) fn add(&mut self, layer: usize, name: &str, old: Option<&str>, text: &str) {
+    pub fn add(&mut self, layer: usize, name: &str, old: Option<&str>, text: &str) {
         let parts = parse(text);
         let changed = old.map(|old| changed(&parse(old), &parts)).unwrap_or_default();
         let clause = text.lines().find_map(|line| line.strip_prefix("package "));
@@ -246,6 +254,8 @@ impl Suite {
             for (number, (part, rank)) in file.parts.iter().zip(&file.ranks).enumerate() {
                 let receiver =
                     if let Kind::Method(receiver, _) = &part.kind { receiver.as_str() } else { "" };
+                // Another version of a helper may compile. That of a test would show something else.
+                let rank = &(part.kind.is_test() || !self.broken.contains_key(&(at, number)), *rank);
                 for name in part.kind.names() {
                     // Each file may have an `init` of its own.
                     let own = file.name.split_once('-').filter(|_| name == "init").map(|(_, name)| name);

@@ -22,10 +22,12 @@ const FILE_LANGUAGES: u32 = 21;
 /// The changes between two versions of a module, or of a crate.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ModuleChange {
-    pub(crate) module: String,
+    /// The path of the module.
+    pub module: String,
     /// The program's own, unless another is named.
     pub(crate) from: Option<String>,
-    pub(crate) to: String,
+    /// Its new version.
+    pub to: String,
 }
 
 impl FromStr for ModuleChange {
@@ -116,11 +118,7 @@ impl Recipe<'_> {
     }
 
     /// The program's version of a module, and the directory under which a fix names its files.
-    pub(super) fn place(
-        &self,
-        module: &str,
-        source: Option<&Path>,
-    ) -> Result<(Option<&str>, PathBuf), GoError> {
+    pub fn place(&self, module: &str, source: Option<&Path>) -> Result<(Option<&str>, PathBuf), GoError> {
         if module == STANDARD {
             return Ok((Some(self.info.toolchain()), format!("{STANDARD}@{}", self.info.toolchain()).into()));
         }
@@ -148,7 +146,7 @@ impl Recipe<'_> {
 }
 
 /// A module of the program, into which the files of a newer release are ported.
-pub(super) struct Target<'a> {
+pub struct Target<'a> {
     place: PathBuf,
     source: Option<&'a Path>,
     linked: &'a Path,
@@ -161,7 +159,7 @@ pub(super) struct Target<'a> {
 
 impl<'a> Target<'a> {
     /// Takes the directories of the program's version, and of the two versions between which the change was made.
-    pub(super) fn new(
+    pub fn new(
         recipe: &Recipe<'_>,
         module: &str,
         source: Option<&'a Path>,
@@ -175,7 +173,7 @@ impl<'a> Target<'a> {
     }
 
     /// A vendored module lacks the packages that the program doesn't import.
-    pub(super) fn has(&self, file: &Path) -> bool {
+    pub fn has(&self, file: &Path) -> bool {
         let has = |tree: &Path| file.parent().is_some_and(|package| has_go_files(&tree.join(package)));
         !self.place.starts_with("vendor")
             || self.source.is_some_and(|source| has(&source.join(&self.place)))
@@ -183,7 +181,7 @@ impl<'a> Target<'a> {
     }
 
     /// Whether the loops of a file get another meaning, even if its text stays the same.
-    pub(super) fn changes_meaning(&self, file: &Path) -> bool {
+    pub fn changes_meaning(&self, file: &Path) -> bool {
         self.raised_language >= Some(OWN_LOOP_VARIABLES)
             && language(self.old).max(language(self.linked)) < OWN_LOOP_VARIABLES
             && is_go(file)
@@ -191,12 +189,7 @@ impl<'a> Target<'a> {
     }
 
     /// The diff that gives a file of the tree `base` this content, rewritten for the program's language and settings.
-    pub(super) fn diff(
-        &self,
-        file: &Path,
-        base: &Path,
-        content: Option<&[u8]>,
-    ) -> Result<Vec<u8>, BuildError> {
+    pub fn diff(&self, file: &Path, base: &Path, content: Option<&[u8]>) -> Result<Vec<u8>, BuildError> {
         let failed = || BuildError::doing("writing a temporary file");
         let directory = tempfile::tempdir().map_err(failed())?;
         let written = directory.path().join("new");
@@ -208,11 +201,12 @@ impl<'a> Target<'a> {
     }
 
     /// The directory under which a fix names its files.
-    pub(super) fn place(&self) -> &Path {
+    pub fn place(&self) -> &Path {
         &self.place
     }
 
-    pub(super) fn ported(&self, file: &Path, content: &[u8]) -> Option<String> {
+    /// A file as the running version of the language needs it, if that differs.
+    pub fn ported(&self, file: &Path, content: &[u8]) -> Option<String> {
         let text = str::from_utf8(content).ok().filter(|_| is_go(file))?;
         let Some(table) = &self.table else { return Some(port::in_language(text, self.raised_language?)) };
         let directory = self.new.join(file.parent()?);

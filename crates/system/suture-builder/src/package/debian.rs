@@ -5,19 +5,16 @@ mod archives;
 mod base;
 mod buildinfo;
 mod changelog;
-mod control;
 mod coverage;
 mod database;
 mod dpkg;
 mod offers;
-mod owners;
 mod quilt;
 pub(super) mod release;
 mod source;
 mod system;
 mod toolchain;
 mod updates;
-mod version;
 
 use std::fs;
 use std::io;
@@ -26,6 +23,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use sha2::{Digest as _, Sha256};
+use suture_identify::debian::{control, version};
 
 use super::distribution::{Distribution, Origins, Package};
 use super::root::Root;
@@ -41,8 +39,6 @@ use buildinfo::BuildInfo;
 pub use changelog::{News, news, update_cves};
 pub(super) use coverage::of_binary_update;
 pub use offers::{Listing, Offers, Upgrade, is_rebuild};
-pub(super) use owners::Ownership;
-pub use owners::{Database, Replaced};
 pub(super) use source::change as source_change;
 pub use system::System;
 pub use updates::{Installed, Waiting, installed, is_newer};

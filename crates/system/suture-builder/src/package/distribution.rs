@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use super::root::Root;
+pub(super) use suture_identify::debian::Package;
+
 use crate::crate_hashes::Pass;
 use crate::error::BuildError;
 use crate::interrupt::Watch;
@@ -28,18 +30,6 @@ pub struct Origins<'a> {
     pub buildinfo: Option<&'a Path>,
     /// The cache. It keeps downloaded packages, because archives drop a version when the next one comes.
     pub cache: Option<&'a Path>,
-}
-
-/// A version of a package.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Package {
-    pub(super) name: String,
-    /// Name of the source package that it is built from.
-    pub(super) source: String,
-    /// Version of the source package.
-    pub(super) version: String,
-    /// Version of the package itself. It differs for a rebuild, and for packages with numbers of their own.
-    pub(super) binary_version: String,
 }
 
 pub(super) trait Distribution {

@@ -8,7 +8,6 @@ use suture_classes::jar::Jar;
 use suture_fleet_api::software::Component;
 use suture_text::page::listed;
 
-use super::contents::Contents;
 use super::debian::{self, Debian};
 use super::distribution::{Origins, Package};
 use super::jars::{Jars, Release};
@@ -16,6 +15,7 @@ use super::watched;
 use crate::coverage::Coverage;
 use crate::error::BuildError;
 use crate::provenance::Shipped;
+use suture_identify::Contents;
 
 /// The package of the distribution that has a jar.
 pub struct DebianSource(Package);
@@ -70,7 +70,7 @@ impl Jars {
     }
 
     /// The jars that the new release of Maven requires in other versions, if their changes may concern it.
-    pub(super) fn raised_dependencies(&self) -> Result<Vec<String>, BuildError> {
+    pub fn raised_dependencies(&self) -> Result<Vec<String>, BuildError> {
         let ([_, version, to], fixed) = (self.releases()?, Self::fixed_beside(&self.path));
         let [before, after] = [&self.path, &fixed].map(|jar| dependencies(jar).map_err(failed()));
         // Projects release all their jars with one version, whether they have changed or not.

@@ -1,11 +1,10 @@
 //! Fetches jars with `mvn`, so that the user's mirrors and logins count.
 
-pub(super) mod fixes;
 mod javac;
-mod junit;
-pub(super) mod rebuild;
+pub mod junit;
+pub mod rebuild;
 pub(super) mod release;
-mod sources;
+pub mod sources;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -15,12 +14,12 @@ use std::process::Command;
 use suture_classes::jar::Jar;
 use suture_fleet_api::software::Component;
 
-use super::contents::{Contents, classifier};
 use super::jars::Jars;
 use super::{tool, watched};
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::{patch, running};
+use suture_identify::{Contents, classifier};
 
 const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0";
 
@@ -153,14 +152,16 @@ impl Coordinates {
         Ok(diff)
     }
 
-    fn in_version(&self, to: &str) -> Result<Self, PackageError> {
+    /// The same artifact in another version.
+    pub fn in_version(&self, to: &str) -> Result<Self, PackageError> {
         let other = Self::parse(&format!("{}:{to}", self.name())).filter(|_| to != "candidate");
         other
             .map(|other| Self(other.0, self.1.clone()))
             .ok_or_else(|| self.missing(to, "that is no version of Maven".to_owned()))
     }
 
-    fn missing(&self, to: &str, said: String) -> PackageError {
+    /// The error for a version that Maven has failed to fetch.
+    pub fn missing(&self, to: &str, said: String) -> PackageError {
         PackageError::NoJar { jar: self.to_string(), to: to.to_owned(), said }
     }
 }

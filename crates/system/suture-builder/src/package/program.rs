@@ -8,10 +8,10 @@ use suture_elf::Build;
 
 use super::debian::Debian;
 use super::distribution::{Distribution, Origins, Package};
-use crate::artifact::is_jar;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::tree;
+use suture_identify::is_jar;
 
 /// A program or a library that runs.
 #[derive(Debug)]

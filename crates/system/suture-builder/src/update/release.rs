@@ -9,7 +9,8 @@ use suture_fleet_api::software::{Ecosystem, LoadedFile};
 
 use crate::release::failed;
 pub use crate::release::{Order, Packed, Replacement};
-use crate::{BuildError, Contents, package};
+use crate::{BuildError, package};
+use suture_identify::Contents;
 
 impl Order {
     /// Carries it out.

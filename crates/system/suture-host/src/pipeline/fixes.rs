@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use suture_builder::{Complaint, FixState, Judge, Pair, Ports, Trial};
+use suture_backport::{Complaint, FixState, Judge, Ports, Trial};
+use suture_builder::Pair;
 use suture_delta::report::{CriticalPath, LastingWait, Report};
 use suture_proposal::update::FixStatus;
 use suture_proposal::upstream::{Confirmation, PortReview};
@@ -230,7 +231,7 @@ impl Trials<'_> {
 
     /// The changes that would keep the whole patch from protecting.
     fn old_state(&self, pair: &Pair, compared: &Compared) -> Vec<Complaint> {
-        if !suture_builder::is_jar(&pair.old) {
+        if !suture_identify::is_jar(&pair.old) {
             return compared
                 .report
                 .already_run

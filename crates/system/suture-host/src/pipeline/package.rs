@@ -1,7 +1,8 @@
 //! Builds a package of the distribution, or fetches two versions of a published jar.
 
+use suture_backport::JarFixes;
 use suture_builder::{
-    BuildError, Coverage, Fix, JarFixes, Jars, Origins, PackageError, PackageOrder, Program, Release, Stage,
+    BuildError, Coverage, Fix, Jars, Origins, PackageError, PackageOrder, Program, Release, Stage,
     build_package, package_series,
 };
 
@@ -26,7 +27,7 @@ pub(super) fn run(
         return jar(release, origins, package, request, observer);
     }
     let program = program(package, origins)?;
-    if suture_builder::is_jar(&program.content) {
+    if suture_identify::is_jar(&program.content) {
         return jar(Release::of(program).map_err(failed)?, origins, package, request, observer);
     }
     let (file, settings) = (&program.file, &request.comparison);

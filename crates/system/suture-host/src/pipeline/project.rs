@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use suture_backport::GoFixes;
 use suture_builder::series::Series;
-use suture_builder::{
-    BuildError, Builds, Coverage, GoError, GoFixes, ModuleChange, ModuleFix, Order, Pair, Recipe,
-};
+use suture_builder::{BuildError, Builds, Coverage, GoError, ModuleChange, ModuleFix, Order, Pair, Recipe};
 
 use super::fixes::{Trials, Waits};
 use super::series::Job;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use suture_backport::Complaint;
 use suture_builder::{Builds, Pair, Recipe, Rewritten};
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_text::page::clean;
@@ -38,8 +39,14 @@ pub(super) fn compare(
         return Ok((compared, pair));
     }
     observer.step("rewriting new fields and variables");
-    let Rewritten { pair: rewritten, notes, obstacles, .. } =
-        builds.rewrite(&settings.choices.decisions()).map_err(|error| crate::builds::failure(&error))?;
+    let (rewritten, notes, obstacles) = match builds.rewrite(&settings.choices.decisions()) {
+        Ok(Rewritten { pair, notes, obstacles, .. }) => (pair, notes, obstacles),
+        Err(error) => {
+            let mut complaints =
+                Complaint::of_error(error).map_err(|error| crate::builds::failure(&error))?;
+            (None, Vec::new(), [(String::new(), complaints.swap_remove(0).refusal.why)].into())
+        }
+    };
     if let Some(rewritten) = &rewritten {
         let mut settings = settings.clone();
         settings.choices.rewrite = Some(notes);

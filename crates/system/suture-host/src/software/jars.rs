@@ -6,9 +6,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use jiff::Timestamp;
-use suture_builder::Contents;
 use suture_classes::jar::{Jar, JarError, ReaderAt, UNPACKED_BYTES_MAX};
 use suture_fleet_api::software::{Gap, LoadedFile};
+use suture_identify::Contents;
 use suture_jvm::{Archive, Sources, Window};
 
 use super::settings::Settings;

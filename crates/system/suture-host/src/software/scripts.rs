@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use suture_builder::Contents;
+use suture_identify::Contents;
 use suture_jvm::{Jvm, Window};
 use suture_os::process::{self, Stat};
 use suture_process::TargetProcess;

@@ -5,9 +5,9 @@ use std::path::Path;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde::Deserialize;
-use suture_builder::identifiers::Identifier;
-use suture_builder::{Contents, Remedy, Unknown};
 use suture_fleet_api::software::{Acceptance, Component, Gap, LoadedFile};
+use suture_identify::identifiers::Identifier;
+use suture_identify::{Contents, Remedy, Unknown};
 use suture_text::WrittenTime;
 use toml::Spanned;
 

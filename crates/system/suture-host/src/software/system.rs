@@ -6,9 +6,10 @@ use std::io::{self, Read as _};
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
-use suture_builder::identifiers::Installation;
-use suture_builder::{Contents, Database, Replaced};
 use suture_fleet_api::software::{Gap, LoadedFile, Service};
+use suture_identify::Contents;
+use suture_identify::debian::{Database, Replaced};
+use suture_identify::identifiers::Installation;
 use suture_jvm::{Archive, Jvm, Sources, Window};
 use suture_livepatch::maps::Mapping;
 use suture_livepatch::modules::Module;

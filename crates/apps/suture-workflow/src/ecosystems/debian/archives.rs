@@ -5,8 +5,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use suture_builder::{Database, Listing, News, Offers};
+use suture_builder::{Listing, News, Offers};
 use suture_fleet_api::software::{Component, Gap};
+use suture_identify::debian::Database;
 use suture_proposal::update::is_plain;
 
 use crate::Progress;

@@ -11,7 +11,7 @@ use crate::error::BuildError;
 use crate::interrupt::Watch;
 use crate::package::distribution::{Origins, Package};
 use crate::package::tool;
-use crate::{artifact, tree};
+use crate::tree;
 
 const SCRIPTS: [&str; 2] = ["preinst", "postinst"];
 
@@ -83,7 +83,7 @@ fn changed_files(
         Ok(script) => SCRIPTS.iter().any(|known| script == *known),
         Err(_) => FileKind::of(&file.to_string_lossy()) != FileKind::Inert,
     };
-    let is_code = |content: &Vec<u8>| artifact::is_jar(content) || content.starts_with(b"\x7fELF");
+    let is_code = |content: &Vec<u8>| suture_identify::is_jar(content) || content.starts_with(b"\x7fELF");
     let differs = |file: &&PathBuf| {
         let sides = [read(&old, file), read(&new, file)];
         sides[0] != sides[1] && !sides.iter().flatten().all(is_code)

@@ -9,9 +9,9 @@ use suture_classes::jar::Jar;
 use suture_text::page::clean;
 
 use super::sources::{files, write};
+use crate::changes::{Changes, read};
 use crate::error::{BuildError, PackageError, PortError};
 use crate::package::{tool, watched};
-use crate::ports::changes::{Changes, read};
 use crate::sandbox::{self, Mount, Sandbox};
 use crate::wrappers;
 

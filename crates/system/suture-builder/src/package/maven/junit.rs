@@ -10,12 +10,12 @@ use suture_classes::jar::Jar;
 
 use super::javac::{Compiler, copy_libraries, first_error};
 use super::sources::write;
+use crate::changes::TestFile;
+use crate::changes::java_tests;
 use crate::error::BuildError;
 use crate::package::watched;
-use crate::ports::changes::TestFile;
-use crate::ports::commits::java_tests;
-use crate::ports::testing::{self, Outcomes, not_run};
 use crate::sandbox::{Mount, files};
+use crate::test_run::{self, Outcomes, not_run};
 use crate::wrappers::quoted;
 
 /// It has the engines for `JUnit` 3 to 5, and runs on Java 8.
@@ -54,7 +54,7 @@ fn methods(text: &str) -> BTreeMap<&str, Vec<&str>> {
 }
 
 /// The class of a file, with the tests that it adds and then those that it alters.
-pub(super) fn changed_tests(file: &TestFile) -> Option<(String, Vec<String>)> {
+pub fn changed_tests(file: &TestFile) -> Option<(String, Vec<String>)> {
     let texts = file.texts();
     let [old, new] = texts.each_ref().map(|text| methods(text));
     let mut names: Vec<_> = new.keys().copied().filter(|name| old.get(name) != new.get(name)).collect();
@@ -76,7 +76,7 @@ pub(super) fn run(
         let scratch = tempfile::tempdir().map_err(failed())?;
         let (work, mut sandbox) = (scratch.path().join("work"), compiler.sandbox());
         let (root, libraries) = lay_out(file, jar, &work).map_err(failed())?;
-        testing::provide(&mut sandbox, &work).map_err(failed())?;
+        test_run::provide(&mut sandbox, &work).map_err(failed())?;
         sandbox.mount(
             "/tmp/classes",
             Mount::Writable(files::writable(scratch.path().join("classes")).map_err(failed())?),
@@ -95,7 +95,7 @@ pub(super) fn run(
             quoted(&root.join("java")),
             quoted(&Path::new("/tmp/work/source").join(&file.path))
         );
-        let built = testing::compile(watch, (&sandbox, &script), deadline).map_err(failed())?;
+        let built = test_run::compile(watch, (&sandbox, &script), deadline).map_err(failed())?;
         let outcome = |name: &&str| {
             if let Err(output) = &built {
                 let (_, said) = first_error(&output.replace(&format!("{}/java/", root.display()), ""), "");
@@ -109,7 +109,7 @@ pub(super) fn run(
             );
             let has_run =
                 |said: &str| said.contains(" tests successful") && !said.contains(" 0 tests successful");
-            Ok(((*name).to_owned(), testing::outcome(watch, (&sandbox, &script), deadline, &has_run)?.0))
+            Ok(((*name).to_owned(), test_run::outcome(watch, (&sandbox, &script), deadline, &has_run)?.0))
         };
         names.iter().map(outcome).collect::<io::Result<Outcomes>>().map_err(failed())
     })

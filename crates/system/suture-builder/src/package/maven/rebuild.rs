@@ -10,20 +10,22 @@ use tempfile::TempDir;
 use super::javac::Compiler;
 use super::sources::{Sources, files, write};
 use super::{Coordinates, junit};
+use crate::changes::{Changes, TestFile, Upstream as _, differing};
 use crate::error::{BuildError, PortError};
 use crate::package::jars::{BY_MAVEN, Jars, pair};
 use crate::package::watched;
-use crate::ports::changes::{Changes, TestFile, Upstream as _, differing};
-use crate::ports::testing::Outcomes;
 use crate::provenance::{Shipped, Tool};
+use crate::test_run::Outcomes;
 use crate::{Pair, patch, tree};
 
 fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
     BuildError::doing("changing the source of the jar")
 }
 
-pub(in crate::package) struct Rebuilder {
-    pub(super) sources: Sources,
+/// Compiles changed sources into one published jar.
+pub struct Rebuilder {
+    /// The releases of that jar.
+    pub sources: Sources,
     compiler: Compiler,
     libraries: TempDir,
     /// The content that runs, if that is known. It is proven before the first build.
@@ -34,10 +36,8 @@ pub(in crate::package) struct Rebuilder {
 }
 
 impl Rebuilder {
-    pub(in crate::package) fn new(
-        coordinates: Coordinates,
-        running: Option<Vec<u8>>,
-    ) -> Result<Self, BuildError> {
+    /// `running` is its content, if that is known.
+    pub fn new(coordinates: Coordinates, running: Option<Vec<u8>>) -> Result<Self, BuildError> {
         let (compiler, libraries) = (Compiler::find()?, tempfile::tempdir().map_err(failed())?);
         Ok(Self {
             sources: Sources::new(coordinates)?,
@@ -50,7 +50,7 @@ impl Rebuilder {
     }
 
     /// Where the old jar lies beside its libraries, after the first build.
-    pub(super) fn path(&self) -> PathBuf {
+    pub fn path(&self) -> PathBuf {
         self.libraries.path().join(self.sources.running.file())
     }
 
@@ -72,7 +72,7 @@ impl Rebuilder {
     }
 
     /// Runs tests of one file on a jar with this content.
-    pub(super) fn test(
+    pub fn test(
         &mut self,
         content: &[u8],
         file: &TestFile,
@@ -93,7 +93,7 @@ impl Rebuilder {
     }
 
     /// The builds with these changes, whose diff is `fix`.
-    pub(super) fn build(&mut self, changes: &Changes, fix: &[u8]) -> Result<Pair, BuildError> {
+    pub fn build(&mut self, changes: &Changes, fix: &[u8]) -> Result<Pair, BuildError> {
         let (tree, path, coordinates) = (self.sources.tree(None)?, self.path(), &self.sources.running);
         let old = match &mut self.proven {
             Some(old) => old,
@@ -125,7 +125,7 @@ impl Rebuilder {
 }
 
 /// These changes as a unified diff.
-pub(super) fn diff(changes: &Changes) -> Result<Vec<u8>, BuildError> {
+pub fn diff(changes: &Changes) -> Result<Vec<u8>, BuildError> {
     let mut diff = Vec::new();
     for (file, sides) in changes {
         let scratch = tempfile::tempdir().map_err(failed())?;

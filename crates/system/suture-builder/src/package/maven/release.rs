@@ -9,8 +9,9 @@ use suture_classes::jar::Jar;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 
 use super::{Coordinates, coordinates, copy_dependencies};
+use crate::BuildError;
 use crate::release::{Order, Packed, Replacement, failed};
-use crate::{BuildError, Contents};
+use suture_identify::Contents;
 
 type Files = BTreeMap<String, Vec<u8>>;
 

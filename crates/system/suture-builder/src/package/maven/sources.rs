@@ -8,15 +8,17 @@ use suture_advisory::recipe::{Releases, is_inner_path};
 use suture_classes::jar::{Jar, is_description};
 
 use super::{Coordinates, copy_dependencies, maven, write_project};
-use crate::WorkDirectory;
+use crate::changes::{Changes, Upstream, differing};
+use crate::cleanup::WorkDirectory;
 use crate::error::BuildError;
 use crate::package::watched;
-use crate::ports::changes::{Changes, Upstream, differing};
 
 const EFFECTIVE_POM: &str = "org.apache.maven.plugins:maven-help-plugin:3.5.2:effective-pom";
 
-pub(super) struct Sources {
-    pub(super) running: Coordinates,
+/// Fetches the releases of an artifact.
+pub struct Sources {
+    /// The version that runs.
+    pub running: Coordinates,
     directory: WorkDirectory,
     /// The version that each version or range has led to, or what Maven has said.
     resolved: BTreeMap<String, Result<String, String>>,
@@ -47,7 +49,7 @@ impl Sources {
     }
 
     /// The release before this one, if both are of one line. Otherwise it need not be an ancestor.
-    pub(super) fn previous(&mut self, release: &str) -> Result<Option<String>, BuildError> {
+    pub fn previous(&mut self, release: &str) -> Result<Option<String>, BuildError> {
         let range = format!("[{},{})", self.running.version(), self.running.in_version(release)?.version());
         let found = self.unpack(&range)?;
         let numbers = |version: &str| version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
@@ -58,13 +60,13 @@ impl Sources {
     }
 
     /// The last release of the same line.
-    pub(super) fn newest(&mut self, release: &str) -> Result<String, BuildError> {
+    pub fn newest(&mut self, release: &str) -> Result<String, BuildError> {
         let line: Vec<_> = release.split('.').take(2).collect();
         self.unpack(&format!("[{},{}.999999]", self.running.in_version(release)?.version(), line.join(".")))
     }
 
     /// The published jar of a release, or of the running version.
-    pub(super) fn jar(&self, version: Option<&str>) -> Result<Vec<u8>, BuildError> {
+    pub fn jar(&self, version: Option<&str>) -> Result<Vec<u8>, BuildError> {
         let (release, into) =
             (self.running.in_version(version.unwrap_or(self.running.version()))?, self.directory.path());
         if !into.join(release.file()).exists() {

@@ -1,0 +1,243 @@
+//! Fetches the commits of a fix, and finds their files in a component.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use suture_advisory::incoming::{FixLink, Review};
+use suture_advisory::recipe::{Commit, is_inner_path};
+
+use super::git::{Git, History};
+use suture_builder::PortError;
+use suture_builder::changes::{Changes, TestFile, java_tests};
+
+/// A larger commit is a release rather than a fix.
+const FILES_MAX: usize = 500;
+/// The most that the changed code of a commit may have, and also its directories of Java tests.
+const BYTES_MAX: u64 = 64 << 20;
+/// The directories with tests and documents.
+const ASIDE: [&str; 8] =
+    ["test", "tests", "testdata", "doc", "docs", "release-notes", ".changelog", ".github"];
+
+/// One commit.
+pub(crate) struct Fetched {
+    /// Its changes against its first parent, without documents and the data of tests.
+    pub(super) changes: Changes,
+    /// A zip archive of the directories in which it changes Java tests, for their helpers and resources.
+    test_directories: Option<Rc<[u8]>>,
+}
+
+impl Fetched {
+    /// The tests that it changes: those of Go by their paths in the module, of which `trees` are releases.
+    pub(super) fn tests(&self, trees: &[&Path]) -> Vec<TestFile> {
+        let root = root(&self.changes, trees);
+        let test = |(path, sides): (&PathBuf, &[_; 2])| {
+            let (path, archive) = match java_tests(path) {
+                Some(_) => (path.as_path(), self.test_directories.clone()),
+                None => (path.strip_prefix(root.as_ref()?).ok().filter(|_| is_test(path))?, None),
+            };
+            is_inner_path(&path.to_string_lossy()).then(|| TestFile {
+                path: path.to_owned(),
+                sides: sides.clone(),
+                archive,
+            })
+        };
+        self.changes.iter().filter_map(test).collect()
+    }
+}
+
+/// Remembers the repositories that can't be reached, so that each is waited for once, and the histories of releases.
+#[derive(Default)]
+pub(crate) struct Repositories {
+    unreachable: BTreeMap<String, String>,
+    histories: BTreeMap<(String, String), History>,
+    released: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Repositories {
+    pub(crate) fn fetch(&mut self, commit: &Commit) -> Result<Fetched, PortError> {
+        self.reach(&commit.repository, commit, || fetch(commit))
+    }
+
+    /// The commits of these links that are in the history of the `fixed` release, and those that only other releases have.
+    /// Anybody can make a commit that has an address in a project's repository, so all others are left out.
+    pub(super) fn resolve(&mut self, links: &[FixLink], fixed: &str) -> Result<[Vec<Commit>; 2], PortError> {
+        let ([mut inside, mut outside], mut seen) = ([Vec::new(), Vec::new()], BTreeSet::new());
+        for link in links {
+            match link {
+                FixLink::Review(review) => inside.extend(self.merging(review, fixed)?),
+                // A pseudo-version of Go ends with its commit.
+                FixLink::Commit(commit) if fixed.ends_with(&commit.hash[..12]) => inside.push(commit.clone()),
+                FixLink::Commit(commit) => {
+                    let history = self.history(&commit.repository, commit, fixed)?;
+                    if history.iter().any(|(hash, _)| *hash == commit.hash) {
+                        inside.push(commit.clone());
+                    } else if self.is_released(commit)? {
+                        outside.push(commit.clone());
+                    }
+                }
+            }
+        }
+        for commits in [&mut inside, &mut outside] {
+            commits.retain(|commit| seen.insert(commit.hash.clone()));
+        }
+        Ok([inside, outside])
+    }
+
+    fn history(&mut self, repository: &str, link: &dyn ToString, fixed: &str) -> Result<&History, PortError> {
+        let key = (repository.to_owned(), fixed.to_owned());
+        if !self.histories.contains_key(&key) {
+            let history =
+                self.reach(repository, link, || Git::new(repository)?.history(repository, fixed))?;
+            self.histories.insert(key.clone(), history);
+        }
+        Ok(&self.histories[&key])
+    }
+
+    fn is_released(&mut self, commit @ Commit { repository, hash, .. }: &Commit) -> Result<bool, PortError> {
+        if !self.released.contains_key(repository) {
+            let released = self.reach(repository, commit, || Git::new(repository)?.released(repository))?;
+            self.released.insert(repository.clone(), released);
+        }
+        Ok(self.released[repository].contains(hash))
+    }
+
+    fn merging(&mut self, review: &Review, fixed: &str) -> Result<Vec<Commit>, PortError> {
+        let repository = review.repository();
+        let history = self.history(&repository, review, fixed)?;
+        let merging = history.iter().filter(|(_, message)| review.is_merged_by(message));
+        let found: Vec<_> =
+            merging.flat_map(|(hash, _)| Commit::try_from(format!("{repository}/commit/{hash}"))).collect();
+        if found.is_empty() {
+            return Err(PortError::Unreleased { origin: review.to_string(), version: fixed.to_owned() });
+        }
+        Ok(found)
+    }
+
+    fn reach<T>(
+        &mut self,
+        repository: &str,
+        link: &dyn ToString,
+        read: impl FnOnce() -> Result<T, String>,
+    ) -> Result<T, PortError> {
+        self.unreachable.get(repository).cloned().map_or_else(read, Err).map_err(|said| {
+            if said.contains("unable to access") {
+                self.unreachable.insert(repository.to_owned(), said.clone());
+            }
+            PortError::NoCommit { commit: link.to_string(), said }
+        })
+    }
+}
+
+fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
+    let git = Git::new(repository)?;
+    git.run(&["fetch", "--quiet", "--no-tags", "--depth=2", "--", repository, hash])?;
+    let listed = git.text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
+    let (mut changes, mut bytes) = (Changes::new(), 0);
+    let mut read = |blob: &str| {
+        bytes += git.text(&["cat-file", "-s", blob])?.trim().parse().unwrap_or(BYTES_MAX);
+        if bytes > BYTES_MAX {
+            return Err(format!("it changes more than {} MiB of code", BYTES_MAX >> 20));
+        }
+        git.run(&["cat-file", "blob", blob]).map(Into::into)
+    };
+    // Each entry is `:MODE MODE OLD NEW STATUS`, and then a path.
+    for [entry, path] in listed.split('\0').collect::<Vec<_>>().as_chunks().0 {
+        if changes.len() == FILES_MAX {
+            return Err(format!("it changes more than {FILES_MAX} files"));
+        } else if is_code(path.as_ref()) || !is_aside(path.as_ref()) {
+            let [old, new] = [2, 3].map(|at| {
+                let blob = entry.split(' ').nth(at).filter(|blob| blob.contains(|digit| digit != '0'));
+                blob.map(&mut read).transpose()
+            });
+            changes.insert(path.into(), [old?, new?]);
+        }
+    }
+    let tests: BTreeSet<_> = changes.keys().filter_map(|file| java_tests(file)?.to_str()).collect();
+    let archive = git.path().join("tests.zip");
+    let output = format!("--output={}", archive.display());
+    let arguments = ["--literal-pathspecs", "archive", "--format=zip", &output, hash, "--"];
+    // Without the archive, only tests that need no helper compile.
+    let is_archived = !tests.is_empty()
+        && git.run(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok()
+        && archive.metadata().is_ok_and(|file| file.len() <= BYTES_MAX);
+    let test_directories = is_archived.then(|| std::fs::read(archive).ok()).flatten().map(Into::into);
+    Ok(Fetched { changes, test_directories })
+}
+
+/// The changes of these files of a component, which may lie in any directory of its repository.
+pub(super) fn named(changes: &Changes, files: impl Iterator<Item = PathBuf>) -> Changes {
+    let find = |file: PathBuf| {
+        let matching = changes.iter().filter(|(path, _)| path.ends_with(&file));
+        let (_, sides) = matching.min_by_key(|(path, _)| path.iter().count())?;
+        Some((file, sides.clone()))
+    };
+    files.filter_map(find).collect()
+}
+
+/// The directory of a component in the repository.
+fn root(changes: &Changes, trees: &[&Path]) -> Option<PathBuf> {
+    let has = |path: &Path| trees.iter().any(|tree| tree.join(path).is_file());
+    let mut code = changes.keys().filter(|path| !is_aside(path));
+    code.find_map(|path| path.ancestors().filter(|root| path.strip_prefix(root).is_ok_and(has)).last())
+        .map(Path::to_owned)
+}
+
+/// The changes by their paths in a component, of which `trees` are releases. All code of the commit must be in it.
+pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, PortError> {
+    let has = |path: &Path| trees.iter().any(|tree| tree.join(path).is_file());
+    let (root, mut found) = (root(&changes, trees), Changes::new());
+    for (path, sides) in changes {
+        let inner = root.as_ref().and_then(|root| path.strip_prefix(root).ok());
+        let is_published = inner.is_some_and(has);
+        if is_test(&path) || is_aside(&path) && !(is_code(&path) && is_published) {
+            continue;
+        }
+        // Requirements are not ported, and a missing file may belong to a nested module.
+        let is_own = |inner: &&Path| {
+            is_inner_path(&inner.to_string_lossy())
+                && !inner.ends_with("go.mod")
+                && (is_published || sides[0].is_none())
+        };
+        let inner =
+            inner.filter(is_own).ok_or_else(|| PortError::Outside { file: path.display().to_string() })?;
+        found.insert(inner.to_owned(), sides);
+    }
+    Ok(found)
+}
+
+pub(super) fn is_test(path: &Path) -> bool {
+    path.to_string_lossy().ends_with("_test.go")
+}
+
+fn is_code(path: &Path) -> bool {
+    path.extension().is_some_and(|end| end == "go" || end == "java")
+}
+
+fn is_aside(path: &Path) -> bool {
+    is_test(path)
+        || path.extension().is_some_and(|end| end == "md" || end == "adoc")
+        || path.iter().any(|name| ASIDE.iter().any(|aside| name == *aside))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_commit_with_code_of_another_component_is_no_whole_fix() {
+        let tree = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(tree.path().join("org/doc")).unwrap();
+        for file in ["org/Gate.java", "org/doc/Page.java", "go.mod"] {
+            std::fs::write(tree.path().join(file), "").unwrap();
+        }
+        let with = |other: &str| {
+            let sides = [b"a", b"b"].map(|text| Some(text[..].into()));
+            let changes = ["core/main/org/Gate.java", other].map(|path| (path.into(), sides.clone()));
+            located(changes.into(), &[tree.path()]).map(|found| found.len()).ok()
+        };
+        assert_eq!(["core/test/org/GateTest.java", "NEWS.md"].map(with), [Some(1); 2]);
+        assert_eq!(with("core/main/org/doc/Page.java"), Some(2));
+        assert_eq!(["web/main/org/Web.java", "core/pom.xml", "core/main/go.mod"].map(with), [None; 3]);
+    }
+}

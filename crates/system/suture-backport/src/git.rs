@@ -1,0 +1,162 @@
+//! Reads other people's repositories with `git`, so that the user's mirrors count. Nothing is checked out.
+//!
+//! An advisory can link to any host. That host gets only HTTPS requests, and only the logins that are meant for it.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use suture_os::command::Run;
+
+use suture_builder::cleanup::{WorkDirectory, download};
+
+const TIMEOUT: Duration = Duration::from_mins(10);
+/// A host that is silent for a minute is given up.
+const STALL: [&str; 2] = ["http.lowSpeedLimit=1", "http.lowSpeedTime=60"];
+const DOWNLOAD_BYTES_MAX: u64 = 1 << 30;
+/// A security fix is seldom merged long before its release.
+const HISTORY_DEPTH: &str = "--depth=300";
+
+/// A redirect may lead to these too.
+const UNENCRYPTED: [&str; 2] = ["http", "ftp"];
+/// Credential helpers that answer only for the hosts whose logins they have stored.
+const HELPERS_BY_HOST: [&str; 3] = ["cache", "libsecret", "store"];
+/// Overrides the settings of protocols.
+const ALLOWED_PROTOCOLS: &str = "GIT_ALLOW_PROTOCOL";
+
+/// The hashes and messages of commits, the oldest first.
+pub(super) type History = Vec<(String, String)>;
+
+/// A temporary bare repository that fetches from one address.
+pub(super) struct Git {
+    directory: WorkDirectory,
+    /// The options that all commands get.
+    options: Vec<String>,
+    variables: Vec<(&'static str, String)>,
+}
+
+impl Git {
+    pub(super) fn new(repository: &str) -> Result<Self, String> {
+        let directory = suture_os::files::private_directory().map_err(|error| error.to_string())?;
+        let mut git =
+            Self { directory: WorkDirectory::new(directory), options: Vec::new(), variables: Vec::new() };
+        for setting in STALL {
+            git.set(setting.to_owned());
+        }
+        git.run(&["init", "--quiet", "--bare", "--template="])?;
+        // The user has chosen a mirror, with its protocol.
+        let address = git.text(&["ls-remote", "--get-url", "--", repository])?;
+        if address.starts_with("https://") {
+            git.require_encryption();
+        }
+        if address.trim_end() == repository {
+            git.withhold_general_logins()?;
+        }
+        Ok(git)
+    }
+
+    fn set(&mut self, setting: String) {
+        self.options.extend(["-c".to_owned(), setting]);
+    }
+
+    fn require_encryption(&mut self) {
+        for protocol in UNENCRYPTED {
+            self.set(format!("protocol.{protocol}.allow=never"));
+        }
+        if let Some(list) = std::env::var_os(ALLOWED_PROTOCOLS) {
+            let list = list.to_string_lossy();
+            let allowed: Vec<_> = list.split(':').filter(|name| !UNENCRYPTED.contains(name)).collect();
+            self.variables.push((ALLOWED_PROTOCOLS, allowed.join(":")));
+        }
+    }
+
+    /// Empties the lists of helpers and headers, and adds those helpers again that are limited to certain hosts.
+    /// Git lets no general setting clear the headers for a certain host.
+    fn withhold_general_logins(&mut self) -> Result<(), String> {
+        let quoted = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+        let mut text = "[http]\nextraHeader =\n[credential]\nhelper =\n".to_owned();
+        let settings = self.text(&["config", "--null", "--list"])?;
+        for (key, helper) in settings.split('\0').filter_map(|entry| entry.split_once('\n')) {
+            let Some(section) = key.strip_suffix(".helper") else { continue };
+            let is_by_host =
+                helper.split_whitespace().next().is_none_or(|name| HELPERS_BY_HOST.contains(&name));
+            let section = match section.strip_prefix("credential.") {
+                Some(address) => format!("credential \"{}\"", quoted(address)),
+                None if section == "credential" && is_by_host => section.to_owned(),
+                None => continue,
+            };
+            let _ = writeln!(text, "[{section}]\nhelper = \"{}\"", quoted(helper));
+        }
+        // A helper's text may hold a password, which other users could read on a command line.
+        let file = self.path().join("logins");
+        std::fs::write(&file, text).map_err(|error| error.to_string())?;
+        self.set(format!("include.path={}", file.display()));
+        self.variables.push(("GIT_ASKPASS", String::new()));
+        Ok(())
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        self.directory.path()
+    }
+
+    pub(super) fn run(&self, arguments: &[&str]) -> Result<Vec<u8>, String> {
+        let mut git = Command::new("git");
+        git.env("GIT_DIR", self.path()).envs([("GIT_TERMINAL_PROMPT", "0"), ("LC_ALL", "C")]);
+        for variable in ["GIT_WORK_TREE", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR"] {
+            git.env_remove(variable);
+        }
+        git.envs(self.variables.iter().cloned()).args(&self.options);
+        let run = download(git.args(arguments), TIMEOUT, || self.fits());
+        if !self.fits() {
+            return Err(format!("its repository sends more than {} MiB", DOWNLOAD_BYTES_MAX >> 20));
+        }
+        run.and_then(Run::succeed).map(|run| run.stdout.bytes()).map_err(|why| format!("`git` {why}"))
+    }
+
+    fn fits(&self) -> bool {
+        let files =
+            walkdir::WalkDir::new(self.path()).into_iter().flatten().flat_map(|entry| entry.metadata());
+        files.map(|file| file.len()).sum::<u64>() <= DOWNLOAD_BYTES_MAX
+    }
+
+    pub(super) fn text(&self, arguments: &[&str]) -> Result<String, String> {
+        self.run(arguments).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    /// The hashes of the ancestors of all tags that have a version in their name.
+    pub(super) fn released(&self, repository: &str) -> Result<BTreeSet<String>, String> {
+        let tags = "refs/tags/*:refs/tags/*";
+        self.run(&["fetch", "--quiet", "--no-tags", "--filter=tree:0", "--", repository, tags])?;
+        let listed = self.text(&["rev-list", "--ignore-missing", "--tags=*[0-9][._][0-9]*"])?;
+        Ok(listed.lines().map(str::to_owned).collect())
+    }
+
+    /// The last commits before a release. It is empty if no tag ends with that version.
+    pub(super) fn history(&self, repository: &str, version: &str) -> Result<History, String> {
+        let version = version.trim_start_matches('v').trim_end_matches("+incompatible");
+        let tags = self.text(&["ls-remote", "--tags", "--refs", "--", repository, &format!("*{version}")])?;
+        let is_release = |tag: &&str| {
+            let prefix = tag.strip_suffix(version).filter(|prefix| prefix.starts_with("refs/tags/"));
+            prefix.is_some_and(|prefix| !prefix.ends_with(|last: char| last.is_ascii_digit() || last == '.'))
+        };
+        let Some(tag) = tags.split_whitespace().filter(is_release).min_by_key(|tag| tag.len()) else {
+            return Ok(History::new());
+        };
+        self.run(&[
+            "fetch",
+            "--quiet",
+            "--no-tags",
+            HISTORY_DEPTH,
+            "--filter=tree:0",
+            "--",
+            repository,
+            tag,
+        ])?;
+        let log = self.text(&["rev-list", "--topo-order", "--reverse", "--format=%B%x00", "FETCH_HEAD"])?;
+        let commits =
+            log.split('\0').filter_map(|entry| entry.trim_start().strip_prefix("commit ")?.split_once('\n'));
+        Ok(commits.map(|(hash, message)| (hash.to_owned(), message.to_owned())).collect())
+    }
+}

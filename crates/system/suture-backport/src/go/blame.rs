@@ -1,0 +1,52 @@
+//! Rates how well a changed Go file explains a complaint.
+
+use super::candidate::{Candidate, FileChange};
+use super::source::words;
+use crate::blame::{Match, Place};
+use suture_builder::go::modules::STANDARD;
+
+pub(super) fn rate(place: &Place, file: &FileChange) -> Match {
+    let is_exact = match place {
+        Place::Symbol(symbol) if is_of_package(symbol, &file.package) => edits(symbol, file).next().is_some(),
+        // A missing import is reported before any package is compiled.
+        Place::File { package, name } if package.is_empty() || file.package == "main" => {
+            return if file.path.ends_with(name) { Match::Exact } else { Match::None };
+        }
+        Place::File { package, name } if *package == file.package => file.path.ends_with(name),
+        Place::Requirements if file.owner.0 != STANDARD => false,
+        _ => return Match::None,
+    };
+    if is_exact { Match::Exact } else { Match::Package }
+}
+
+/// The digests of the edits that a file makes to the declarations in the name of a symbol.
+pub(super) fn edits(symbol: &str, file: &FileChange) -> impl Iterator<Item = u64> {
+    let name = symbol.split('[').next().filter(|_| is_of_package(symbol, &file.package)).unwrap_or_default();
+    let method = symbol.rsplit_once(']').filter(|_| !name.is_empty()).unwrap_or_default().1;
+    let names = words(name.rsplit('/').next().unwrap_or_default()).skip(1).chain(words(method));
+    names.filter_map(|word| file.declarations.get(word).copied())
+}
+
+/// Whether `other` must be refused too, if `cause` is refused for a symbol.
+pub(super) fn repeats(other: &Candidate, cause: &Candidate, symbol: &str) -> bool {
+    let [theirs, refused] =
+        [other, cause].map(|one| one.files.iter().flat_map(|file| edits(symbol, file)).collect::<Vec<_>>());
+    (&other.options, &other.hook) == (&cause.options, &cause.hook)
+        && (!refused.is_empty() && theirs == refused || other.contains(cause))
+}
+
+pub(super) fn is_of_package(symbol: &str, package: &str) -> bool {
+    let name = symbol.trim_start_matches("type:").trim_start_matches('*').replace("%2e", ".");
+    name.strip_prefix(package).is_some_and(|rest| rest.starts_with('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_symbol_is_of_one_package() {
+        assert!(is_of_package("type:*example.org/yaml%2ev3.Node", "example.org/yaml.v3"));
+        assert!(!is_of_package("net/url.Parse", "net"));
+    }
+}

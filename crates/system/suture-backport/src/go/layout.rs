@@ -1,0 +1,109 @@
+//! Finds in the source a change of layout that the comparison would refuse, which saves the build.
+//!
+//! Most upgrades over several releases have one. What this misses is still refused after the build.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+
+use memchr::memmem;
+use suture_text::page::listed;
+
+use super::candidate::{Candidate, FileChange, Method};
+use super::source::{declarations, words};
+use super::trees::{Trees, Versions};
+use suture_builder::go::files::{go_files, is_go};
+
+/// Why a candidate can't go live in this `program`. Only a recipe can give values to new fields.
+pub(super) fn obstacle(candidate: &Candidate, trees: &mut Trees<'_>, program: &[u8]) -> Option<String> {
+    let files = candidate.files.iter().filter(|_| candidate.method != Method::Recipe);
+    files.filter(|file| is_go(&file.path)).find_map(|file| in_file(file, trees, program))
+}
+
+fn in_file(file: &FileChange, trees: &mut Trees<'_>, program: &[u8]) -> Option<String> {
+    let fixed = file.localised(file.new.as_deref());
+    let [running, old, new] = [file.running.as_deref(), file.old.as_deref(), fixed.as_deref()]
+        .map(|side| str::from_utf8(side?).ok());
+    let package = running?.lines().find_map(|line| words(line.strip_prefix("package ")?).next())?;
+    let [running, old, new] = [running?, old?, new?].map(structs);
+    let has = |text: &[u8]| memmem::find(program, text).is_some();
+    new.iter().find_map(|(name, fields)| {
+        let (before, live) =
+            (old.get(name).filter(|before| before.len() < fields.len())?, running.get(name)?);
+        let added: Vec<_> = (&(fields - before) - live).iter().map(|field| format!("`{field}`")).collect();
+        // The runtime has the name of each type that is allocated, after its length.
+        let descriptor = format!("*{package}.{name}");
+        let descriptor = [&[u8::try_from(descriptor.len()).ok()?], descriptor.as_bytes()].concat();
+        let is_linked = || has(&descriptor) && has(format!("\0{}.", file.package).as_bytes());
+        let directory = trees.tree(&file.owner.0, &Versions::new()).ok()?.join(&file.owner.1);
+        let mut texts = go_files(&directory).flat_map(fs::read_to_string);
+        let is_kept = name.starts_with(char::is_uppercase) || texts.any(|text| stores(&text, name));
+        (is_kept && !added.is_empty() && is_linked()).then(|| {
+            format!(
+                "`{}.{name}`: the fix adds {}, which existing objects lack",
+                file.package,
+                listed(&added, 4)
+            )
+        })
+    })
+}
+
+/// The fields of each struct. A file with a constraint may not be built, so it has none.
+fn structs(text: &str) -> BTreeMap<&str, BTreeSet<&str>> {
+    let mut all = BTreeMap::new();
+    if text.contains("//go:build") || text.contains("// +build") {
+        return all;
+    }
+    for declaration in text.split("\ntype ").skip(1) {
+        let Some((name, rest)) = declaration.split_once(' ') else { continue };
+        let body = rest.strip_prefix("struct {\n").filter(|body| !body.starts_with('}'));
+        if let Some((body, _)) =
+            body.and_then(|body| body.split_once("\n}")).filter(|(body, _)| !body.contains("/*"))
+        {
+            let lines = body.lines().filter_map(|line| line.strip_prefix('\t'));
+            all.insert(
+                name,
+                lines.filter(|line| line.starts_with(char::is_alphabetic)).flat_map(names).collect(),
+            );
+        }
+    }
+    all
+}
+
+/// The names in a line such as `a, b int`.
+fn names(line: &str) -> impl Iterator<Item = &str> {
+    let count = line.split_whitespace().take_while(|word| word.ends_with(',')).count() + 1;
+    line.split_whitespace().take(count).map(|word| word.trim_end_matches(','))
+}
+
+/// Whether a variable or another type mentions a type. A private one that only functions use may change its fields.
+fn stores(text: &str, name: &str) -> bool {
+    let mentions = |line: &&str| {
+        let code = line.split(['/', '"', '`']).next().unwrap_or_default();
+        !code.starts_with("\t\t") && words(code).skip(1).any(|word| word == name)
+    };
+    text.contains(name)
+        && declarations(text).iter().any(|lines| match lines[0].split_once(' ') {
+            Some(("var", rest)) => mentions(&rest),
+            Some(("type", rest)) => rest.ends_with("struct {") && lines[1..].iter().any(mentions),
+            _ => false,
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEXT: &str = "package p\ntype conn struct {\n\t// parser\n\ta, b func(c, d int)\n\tparser *peer // parser\n}\n\
+                        type parser struct {\n}\nfunc f() {\n\tvar p parser\n}\nvar all []conn\n";
+
+    #[test]
+    fn only_fields_are_read() {
+        assert_eq!(structs(TEXT), [("conn", ["a", "b", "parser"].into())].into());
+        assert!(structs(&format!("//go:build plan9\n{TEXT}")).is_empty());
+    }
+
+    #[test]
+    fn a_type_of_local_variables_is_not_stored() {
+        assert_eq!(["conn", "peer", "parser"].map(|name| stores(TEXT, name)), [true, true, false]);
+    }
+}

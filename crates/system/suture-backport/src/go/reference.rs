@@ -1,0 +1,318 @@
+//! What upstream's releases say about one fix: its vulnerable code, its own declarations, and how a port differs from them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use semver::Version;
+use suture_advisory::incoming::FixLocation;
+
+use super::code::{Item, Key, Kind, Package};
+use super::outline::is_exported;
+use super::reach::{Keys, Packages, Reach};
+use super::trees::{Edited, ModulePath, Trees, Versions, import};
+use crate::judge::Doubt;
+use suture_builder::BuildError;
+use suture_builder::go::modules::{STANDARD, number, spelt};
+
+/// The names of some declarations in each package.
+pub(super) type Names = BTreeMap<ModulePath, BTreeSet<String>>;
+
+pub(super) struct Reference {
+    pub(super) module: String,
+    /// The packages that may have a part of the fix, with all that they import.
+    pub(super) packages: BTreeSet<String>,
+    /// The release before the fix, unless that is the running one.
+    pub(super) before: Option<Version>,
+    pub(super) fixed: Version,
+    /// The last release that may have repairs of the fix.
+    pub(super) newest: Version,
+    /// The vulnerable functions, and what its commits change.
+    pub(super) roots: Keys,
+    /// The changes of the fixing release that are this fix, as far as that is known.
+    pub(super) own: Keys,
+    /// Whether `own` is no more than that.
+    pub(super) is_located: bool,
+    /// What the roots reach in each release.
+    reaches: BTreeMap<Version, Rc<Reach>>,
+}
+
+/// One release with the dependencies that it requires.
+struct Release<'t, 'a> {
+    trees: &'t mut Trees<'a>,
+    versions: Versions,
+    scope: BTreeSet<ModulePath>,
+    error: Option<BuildError>,
+}
+
+impl Packages for Release<'_, '_> {
+    fn resolve(&mut self, import: &str) -> Option<ModulePath> {
+        let owner =
+            self.trees.places(import, &self.versions).into_iter().find(|owner| self.scope.contains(owner));
+        owner.filter(|(module, _)| self.versions.contains_key(module))
+    }
+
+    fn load(&mut self, owner: &ModulePath) -> Rc<Package> {
+        self.trees.code(owner, &self.versions).map_err(|error| self.error = Some(error)).unwrap_or_default()
+    }
+}
+
+/// Those of the declarations that meet a condition.
+pub(super) fn filtered(all: &Keys, is_kept: impl Fn(&ModulePath, &Key) -> bool) -> Keys {
+    let kept = |(owner, keys): (&ModulePath, &BTreeSet<Key>)| {
+        (owner.clone(), keys.iter().filter(|key| is_kept(owner, key)).cloned().collect::<BTreeSet<_>>())
+    };
+    all.iter().map(kept).filter(|(_, keys)| !keys.is_empty()).collect()
+}
+
+fn is_named(fix: &FixLocation, (module, directory): &ModulePath, key: &Key) -> bool {
+    fix.functions.contains(&key.name)
+        && (key.receiver.is_empty() || fix.receivers.is_empty() || fix.receivers.contains(&key.receiver))
+        && fix.packages.contains(&import(module, directory))
+}
+
+/// Each release has its own number.
+fn is_stamp(item: &Rc<Item>) -> bool {
+    item.kind == Kind::Value && item.words().next().is_none() && item.key.name.eq_ignore_ascii_case("version")
+}
+
+pub(super) fn shown(keys: &Keys) -> Vec<String> {
+    let of_package = |((module, directory), keys): (&ModulePath, &BTreeSet<Key>)| -> Vec<_> {
+        let path = import(module, directory);
+        let name = path.rsplit('/').find(|part| part.trim_start_matches('v').parse::<u8>().is_err());
+        keys.iter().map(|key| format!("{}.{key}", name.unwrap_or_default())).collect()
+    };
+    keys.iter().flat_map(of_package).collect()
+}
+
+impl Reference {
+    /// `hint` has what its commits or its recipe change, and `all` the fixes of the module.
+    pub(super) fn new(
+        trees: &mut Trees<'_>,
+        module: &str,
+        fix: &FixLocation,
+        hint: &Names,
+        all: &[&FixLocation],
+    ) -> Result<Self, BuildError> {
+        let fixed = number(module, fix.release.as_ref().unwrap_or(&fix.version))?;
+        let is_in_line = |other: &Version| (other.major, other.minor) == (fixed.major, fixed.minor);
+        let later = all.iter().flat_map(|other| number(module, &other.version));
+        let later = later.filter(|other| module != STANDARD || is_in_line(other));
+        let listed = trees.releases(module, &fixed).unwrap_or_default().into_iter().filter(is_in_line);
+        let hinted = hint.keys().map(|(module, directory)| import(module, directory));
+        let mut this = Self {
+            module: module.to_owned(),
+            packages: hinted
+                .filter(|_| !fix.packages.is_empty() && module != STANDARD)
+                .chain(fix.packages.clone())
+                .collect(),
+            before: trees.previous(module, &fixed).unwrap_or_default().filter(|_| fix.release.is_some()),
+            newest: listed.chain(later).fold(fixed.clone(), Version::max),
+            fixed,
+            roots: Keys::new(),
+            own: Keys::new(),
+            is_located: false,
+            reaches: BTreeMap::new(),
+        };
+        let siblings = all
+            .iter()
+            .copied()
+            .filter(|other| other.release == fix.release && other.functions != fix.functions);
+        this.locate(trees, fix, hint, &siblings.collect::<Vec<_>>()).map(|()| this)
+    }
+
+    /// The versions for one release of the module alone, or for the running one.
+    pub(super) fn at(&self, version: Option<&Version>) -> Versions {
+        version.map(|version| (self.module.clone(), spelt(&self.module, version))).into_iter().collect()
+    }
+
+    fn locate(
+        &mut self,
+        trees: &mut Trees<'_>,
+        fix: &FixLocation,
+        hint: &Names,
+        siblings: &[&FixLocation],
+    ) -> Result<(), BuildError> {
+        let (before, fixed) = (self.at(self.before.as_ref()), self.at(Some(&self.fixed)));
+        let (mut everything, mut changes, mut sides) = (Keys::new(), Keys::new(), BTreeMap::new());
+        for owner in trees.scope(&self.packages, &fixed)?.into_iter().filter(|owner| owner.0 == self.module) {
+            let is_named = self.packages.is_empty() || self.packages.contains(&import(&owner.0, &owner.1));
+            let [old, new] = [trees.code(&owner, &before)?, trees.code(&owner, &fixed)?];
+            let keys: BTreeSet<_> =
+                old.changed(&new).into_iter().filter(|key| !new.get(key).iter().any(is_stamp)).collect();
+            let running = trees.code(&owner, &Versions::new())?;
+            let declared = running.items.keys().chain(new.items.keys()).filter(|_| is_named);
+            everything.insert(owner.clone(), declared.chain(&keys).cloned().collect());
+            changes.insert(owner.clone(), keys);
+            sides.insert(owner, [old, new]);
+        }
+        let hinted =
+            filtered(&changes, |owner, key| hint.get(owner).is_some_and(|names| names.contains(&key.name)));
+        let has = |keys: &Keys, owner: &ModulePath, key: &Key| {
+            keys.get(owner).is_some_and(|keys| keys.contains(key))
+        };
+        let named = filtered(&everything, |owner, key| is_named(fix, owner, key));
+        let reach = self.reach(trees, named.clone(), &self.fixed)?;
+        let reached = filtered(&changes, |owner, key| has(&reach.keys, owner, key));
+
+        // An advisory names the changed functions, and their exported callers, which other fixes may change.
+        let mut own = filtered(&changes, |owner, key| has(&named, owner, key));
+        let is_shared =
+            |owner: &ModulePath, key: &Key| siblings.iter().any(|other| is_named(other, owner, key));
+        let is_sole = !filtered(&own, |owner, key| !is_shared(owner, key)).is_empty();
+        own = filtered(&own, |owner, key| !is_sole || !is_shared(owner, key));
+        let private = filtered(&own, |_, key| !is_exported(&key.name));
+        let is_known =
+            !private.is_empty() || !own.is_empty() || fix.functions.is_empty() && !hinted.is_empty();
+        let unnamed = if fix.functions.is_empty() { &hinted } else { &reached };
+        let own = [&private, &own, unnamed]
+            .into_iter()
+            .find(|keys| !keys.is_empty())
+            .cloned()
+            .unwrap_or_else(|| filtered(&changes, |_, _| true));
+        let items = |owner: &ModulePath, key: &Key| {
+            sides[owner].iter().flat_map(|side| side.get(key)).cloned().collect::<Vec<_>>()
+        };
+        let used = |keys: &Keys| -> BTreeSet<String> {
+            let all =
+                keys.iter().flat_map(|(owner, keys)| keys.iter().flat_map(move |key| items(owner, key)));
+            all.flat_map(|item| {
+                item.words().filter(|word| **word != item.key.name).cloned().collect::<Vec<_>>()
+            })
+            .collect()
+        };
+        let words = used(&own);
+        self.is_located =
+            is_known || own.values().flatten().filter(|key| !words.contains(&key.name)).count() == 1;
+        self.own = filtered(&changes, |owner, key| {
+            has(&own, owner, key)
+                || own.contains_key(owner) && words.contains(&key.name) && !is_shared(owner, key)
+        });
+
+        // A fix that begins to read a field or a variable also depends on the code that sets it.
+        let mut read = BTreeSet::new();
+        for (owner, key) in reached.iter().flat_map(|(owner, keys)| keys.iter().map(move |key| (owner, key)))
+        {
+            let state = |side: &Rc<Package>| -> BTreeSet<String> {
+                let is_global =
+                    |name: &&String| !side.get(&Key { name: (*name).clone(), ..Key::default() }).is_empty();
+                side.get(key)
+                    .iter()
+                    .flat_map(|item| item.names.iter().filter(is_global).chain(&item.selectors))
+                    .cloned()
+                    .collect()
+            };
+            read.extend(&state(&sides[owner][1]) - &state(&sides[owner][0]));
+        }
+        // So does one whose release changes a default.
+        let sets = |owner: &ModulePath, key: &Key| {
+            let is_read =
+                |name: &String| read.contains(name) || has(&changes, owner, key) && reach.reads(owner, name);
+            reached.contains_key(owner)
+                && items(owner, key).iter().flat_map(|item| &item.assigned).any(is_read)
+        };
+        // If the named functions lead to no change, the fix may be anywhere.
+        self.roots = filtered(&everything, |owner, key| {
+            reached.is_empty() || has(&named, owner, key) || has(&hinted, owner, key) || sets(owner, key)
+        });
+        Ok(())
+    }
+
+    /// What some declarations reach in a release. If it changes too many modules, only its own is searched.
+    pub(super) fn reach(
+        &self,
+        trees: &mut Trees<'_>,
+        roots: Keys,
+        version: &Version,
+    ) -> Result<Reach, BuildError> {
+        let mut versions = trees.required(&self.module, version)?.0;
+        let whole = trees.scope(&self.packages, &versions);
+        let is_partial = whole.is_err();
+        let scope = whole.or_else(|_| {
+            versions = self.at(Some(version));
+            trees.scope(&self.packages, &versions)
+        })?;
+        let mut release = Release { trees, versions, scope, error: None };
+        let mut reach = Reach::from(roots, &mut release);
+        reach.is_partial = is_partial;
+        // A fix may also remove a method.
+        for owner in reach.keys.clone().into_keys() {
+            let removed = reach.implied(&owner, &*release.trees.code(&owner, &Versions::new())?);
+            reach
+                .keys
+                .entry(owner)
+                .or_default()
+                .extend(removed.into_iter().filter(|key| is_exported(&key.name)));
+        }
+        release.error.map_or(Ok(reach), Err)
+    }
+
+    fn reach_of_roots(&mut self, trees: &mut Trees<'_>, version: &Version) -> Result<Rc<Reach>, BuildError> {
+        if !self.reaches.contains_key(version) {
+            let reach = self.reach(trees, self.roots.clone(), version)?;
+            self.reaches.insert(version.clone(), Rc::new(reach));
+        }
+        Ok(Rc::clone(&self.reaches[version]))
+    }
+
+    /// The reached declarations that none of the `ports` has as one of the `releases` does.
+    pub(super) fn differing(
+        &self,
+        trees: &mut Trees<'_>,
+        reach: &Reach,
+        ports: &[&Edited],
+        releases: &[&Version],
+    ) -> Result<Keys, BuildError> {
+        let mut all = reach.keys.clone();
+        for release in releases {
+            let versions = trees.required(&self.module, release)?.0;
+            for (owner, keys) in &mut all {
+                let theirs = trees.code(owner, &versions)?;
+                for port in ports {
+                    let ours = trees.edited(owner, port)?;
+                    keys.retain(|key| {
+                        ours.differs(&theirs, key, Some(&reach.words))
+                            && !theirs.get(key).iter().any(is_stamp)
+                    });
+                }
+            }
+            all.retain(|_, keys| !keys.is_empty());
+        }
+        Ok(all)
+    }
+
+    /// Compares a port from this `version`, by itself and in its trial, where other fixes may complete it or edit it further.
+    pub(super) fn doubt(
+        &mut self,
+        trees: &mut Trees<'_>,
+        version: &Version,
+        ports: [&Edited; 2],
+    ) -> Result<Option<Doubt>, BuildError> {
+        let reach = self.reach_of_roots(trees, version)?;
+        let differing = self.differing(trees, &reach, &ports, &[version, &self.fixed])?;
+        let is_own = |owner: &ModulePath, key: &Key| self.own.get(owner).is_some_and(|own| own.contains(key));
+        let mut names = [true, false]
+            .map(|wanted| shown(&filtered(&differing, |owner, key| is_own(owner, key) == wanted)))
+            .concat();
+        names.extend(reach.is_partial.then(|| "go.mod".to_owned()));
+        Ok(Doubt::about(&spelt(&self.module, &self.fixed), &names, self.is_located))
+    }
+
+    /// The fix's declarations, and those that they use, which the newest release has otherwise than the fixed one and the port.
+    pub(super) fn later(&self, trees: &mut Trees<'_>, port: &Edited) -> Result<Keys, BuildError> {
+        let mut all = Keys::new();
+        for (owner, own) in &self.own {
+            let fixed = trees.code(owner, &self.at(Some(&self.fixed)))?;
+            let (newest, ours) =
+                (trees.code(owner, &self.at(Some(&self.newest)))?, trees.edited(owner, port)?);
+            let code = own.iter().flat_map(|key| fixed.get(key)).filter(|item| item.kind != Kind::Type);
+            let words: BTreeSet<_> = code.flat_map(|item| item.words()).cloned().collect();
+            let is_changed = |key: &&Key| {
+                (own.contains(key) || words.contains(&key.name))
+                    && [&fixed, &ours].iter().all(|side| side.differs(&newest, key, Some(&words)))
+                    && !fixed.get(key).iter().any(is_stamp)
+            };
+            all.insert(owner.clone(), fixed.items.keys().filter(is_changed).cloned().collect());
+        }
+        Ok(all)
+    }
+}

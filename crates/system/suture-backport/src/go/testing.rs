@@ -1,0 +1,239 @@
+//! Finds upstream's tests for a fix and the sources of their package, and takes a fix out of a source again.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use suture_advisory::incoming::FixLocation;
+
+use super::code::{self, Key};
+use super::merge::declarations::with_imports;
+use super::outline::{Declaration, Outline, reached, select};
+use super::reference::Reference;
+use super::source::is_foreign;
+use super::trees::{ModulePath, Trees, Versions, import};
+use crate::judge::{Role, Test};
+use suture_builder::BuildError;
+use suture_builder::changes::{TestFile, differing, read};
+use suture_builder::go::files::test_files;
+use suture_builder::go::modules::STANDARD;
+use suture_builder::go::suite::{Package, Suite, changed_tests};
+use suture_builder::go::versions::Target;
+
+/// How many calls may lie between a test and the fix that it is taken to be about.
+const CALLERS_DEPTH: usize = 2;
+
+/// The test files of a package in one release, with those that a recipe or a commit adds.
+#[derive(PartialEq, Eq)]
+struct Origin {
+    owner: ModulePath,
+    tree: PathBuf,
+    added: Vec<TestFile>,
+}
+
+/// The suites of all fixes. Those of one release share theirs.
+#[derive(Default)]
+pub(super) struct Suites(Vec<Origin>);
+
+/// The test files of a package by their paths in the module.
+fn listed(tree: &Path, directory: &Path) -> BTreeSet<PathBuf> {
+    let all = tree.join(directory);
+    test_files(&all)
+        .filter_map(|file| Some(directory.join(file.file_name()?)))
+        .filter(|file| !is_foreign(file))
+        .collect()
+}
+
+/// The test files that differ in a package of two releases.
+fn between(trees: [&PathBuf; 2], directory: &Path) -> Vec<TestFile> {
+    differing(&trees.map(Clone::clone), listed(trees[1], directory)).into_iter().map(TestFile::new).collect()
+}
+
+/// The tests that these files add or alter, each after whether it uses none of the `near` names, and whether it is old.
+fn ranked(files: &[TestFile], near: &BTreeSet<String>) -> Vec<(bool, bool, String)> {
+    let of_file = |file: &TestFile| {
+        let texts = file.texts();
+        let items = code::parse(&texts[1]);
+        let users = items.iter().filter(|item| item.words().any(|word| near.contains(word)));
+        let near: BTreeSet<_> = users.map(|item| &item.key.name).chain(near).collect();
+        let is_near = |name: &str| {
+            items.iter().any(|item| item.key.name == name && item.words().any(|word| near.contains(word)))
+        };
+        changed_tests(&texts)
+            .into_iter()
+            .map(|(is_old, name)| (!is_near(&name), is_old, name))
+            .collect::<Vec<_>>()
+    };
+    files.iter().flat_map(of_file).collect()
+}
+
+/// The names of a fix's declarations and of their callers.
+fn near(
+    trees: &mut Trees<'_>,
+    reference: &Reference,
+    fix: &FixLocation,
+) -> Result<BTreeSet<String>, BuildError> {
+    let mut all = fix.functions.clone();
+    for (owner, own) in &reference.own {
+        let package = trees.code(owner, &reference.at(Some(&reference.fixed)))?;
+        let code = || package.items.values().flatten().filter(|item| item.kind != code::Kind::Type);
+        let mut names: BTreeSet<_> =
+            code().filter(|item| own.contains(&item.key)).map(|item| &item.key.name).collect();
+        for _ in 0..if fix.recipe.is_some() { 0 } else { CALLERS_DEPTH } {
+            let callers: Vec<_> =
+                code().filter(|item| item.words().any(|word| names.contains(word))).collect();
+            names.extend(callers.into_iter().map(|item| &item.key.name));
+        }
+        all.extend(names.into_iter().cloned());
+    }
+    Ok(all)
+}
+
+impl Suites {
+    fn number(&mut self, origin: Origin) -> usize {
+        self.0.iter().position(|known| *known == origin).unwrap_or_else(|| {
+            self.0.push(origin);
+            self.0.len() - 1
+        })
+    }
+
+    /// The tests that the fixing release and the later ones add or alter. `given` are those of its recipe or its commits.
+    pub(super) fn find(
+        &mut self,
+        trees: &mut Trees<'_>,
+        reference: &Reference,
+        fix: &FixLocation,
+        given: &[TestFile],
+    ) -> Result<Vec<Test>, BuildError> {
+        let (module, near) = (&reference.module, near(trees, reference, fix)?);
+        let before = trees.tree(module, &reference.at(reference.before.as_ref()))?;
+        let fixed = trees.tree(module, &reference.at(Some(&reference.fixed)))?;
+        let newest =
+            trees.tree(module, &reference.at(Some(&reference.newest))).unwrap_or_else(|_| fixed.clone());
+        let named = reference
+            .roots
+            .keys()
+            .filter(|(module, directory)| fix.packages.contains(&import(module, directory)));
+        let directories = named.chain(reference.own.keys()).map(|(_, directory)| directory.as_path());
+        let (mut all, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        for directory in
+            directories.chain(given.iter().filter_map(|file| file.path.parent())).collect::<BTreeSet<_>>()
+        {
+            let mut added: Vec<_> = given
+                .iter()
+                .filter(|file| file.path.parent() == Some(directory) && !is_foreign(&file.path))
+                .cloned()
+                .collect();
+            let [mut own, mut later] =
+                [[&before, &fixed], [&fixed, &newest]].map(|sides| ranked(&between(sides, directory), &near));
+            // A recipe is needed where a release has many other changes.
+            own.retain(|(is_far, ..)| !is_far || fix.recipe.is_none());
+            // The release has its own version of a commit's tests, unless they are those of an earlier fix.
+            let is_of_release =
+                |name: &String| fix.recipe.is_some() || own.iter().any(|(.., known)| known == name);
+            let first: Vec<_> =
+                ranked(&added, &near).into_iter().filter(|(.., name)| is_of_release(name)).collect();
+            added.retain(|_| fix.recipe.is_some());
+            let (owner, package) = ((module.clone(), directory.to_owned()), import(module, directory));
+            let suite = self.number(Origin { owner: owner.clone(), tree: fixed.clone(), added });
+            for (rank, (is_far, is_old, name)) in
+                first.into_iter().map(|test| (0, test)).chain(own.into_iter().map(|test| (1, test)))
+            {
+                let role =
+                    if later.iter().any(|(.., other)| *other == name) { Role::Superseded } else { Role::Fix };
+                all.insert((rank, is_far, is_old, Test { suite, package: package.clone(), name, role }));
+            }
+            later.retain(|(is_far, ..)| !is_far);
+            let suite = self.number(Origin { owner, tree: newest.clone(), added: Vec::new() });
+            let test = |name| Test { suite, package: package.clone(), name, role: Role::Later };
+            all.extend(later.into_iter().map(|(is_far, is_old, name)| (1, is_far, is_old, test(name))));
+        }
+        Ok(all.into_iter().map(|(.., test)| test).filter(|test| seen.insert(test.clone())).collect())
+    }
+
+    pub(super) fn owner(&self, test: &Test) -> &ModulePath {
+        &self.0[test.suite].owner
+    }
+
+    /// The package of these tests, which are of one suite.
+    pub(super) fn package(&self, trees: &mut Trees<'_>, tests: &[&Test]) -> Result<Package, BuildError> {
+        let Origin { owner: (module, directory), tree, added } = &self.0[tests[0].suite];
+        let (running, mut suite) = (trees.tree(module, &Versions::new())?, Suite::default());
+        let target = Target::new(&trees.recipe, module, trees.source, [&running, &running, tree])?;
+        let mut add = |layer, path: &Path, old: Option<&str>, text: &str| {
+            let ported = if module == STANDARD { None } else { target.ported(path, text.as_bytes()) };
+            suite.add(
+                layer,
+                &path.file_name().unwrap_or_default().to_string_lossy(),
+                old,
+                ported.as_deref().unwrap_or(text),
+            );
+        };
+        for (layer, tree) in [&running, tree].into_iter().enumerate() {
+            for path in listed(tree, directory) {
+                add(layer, &path, None, &String::from_utf8_lossy(&read(tree, &path).unwrap_or_default()));
+            }
+        }
+        for (layer, file) in (2..).zip(added) {
+            let [old, new] = file.texts();
+            add(layer, &file.path, Some(&old), &new);
+        }
+        // A program imports a fork under the name of the module that it replaces.
+        let mut versions = trees.recipe.info.module_versions().into_iter();
+        let replaced = versions.find(|(_, used)| used.is_some_and(|used| used.path == module));
+        Ok(Package {
+            import: import(replaced.map_or(module.as_str(), |(required, _)| required.path), directory),
+            place: target.place().join(directory).components().collect(),
+            data: tree.join(directory),
+            suite,
+            tests: tests.iter().map(|test| test.name.clone()).collect(),
+        })
+    }
+}
+
+/// The new text of each file with the old version of these declarations. New declarations stay, so that tests still compile.
+pub(super) fn reverted(texts: &[[String; 2]], own: &BTreeSet<Key>) -> Vec<String> {
+    let files: Vec<_> = texts.iter().map(|sides| sides.each_ref().map(|text| Outline::of(text))).collect();
+    let pairs =
+        files.iter().flat_map(|[old, new]| old.unlike(new).filter_map(|one| Some([one, new.get(one)?])));
+    let is_own = |one: &Declaration<'_>| {
+        one.names
+            .iter()
+            .any(|name| own.contains(&Key { name: (*name).to_owned(), receiver: one.receiver().to_owned() }))
+    };
+    let pairs = pairs.filter(|[old, new]| old.names == new.names && !old.head.starts_with("type "));
+    let (mut pending, mut rest): (Vec<_>, Vec<_>) = pairs.partition(|[old, _]| is_own(old));
+    let (mut keys, mut used) = (BTreeSet::new(), BTreeSet::new());
+    // A function with another signature goes back together with its callers.
+    let needs = |[caller, _]: &[&Declaration<'_>; 2], [old, new]: &[&Declaration<'_>; 2]| {
+        old.is_function()
+            && old.head.split(" {").next() != new.head.split(" {").next()
+            && old.is_among(&caller.uses())
+    };
+    while let Some(pair) = pending.pop() {
+        pending.extend(rest.extract_if(.., |other| needs(other, &pair) || needs(&pair, other)));
+        keys.insert(&pair[0].key);
+        used.extend(pair[0].uses());
+    }
+    let is_removed = |one: &&Declaration<'_>| files.iter().all(|[_, new]| new.get(one).is_none());
+    let removed: Vec<_> = files.iter().flat_map(|[old, new]| old.unlike(new)).filter(is_removed).collect();
+    let used = reached(used, removed.iter().copied());
+    keys.extend(removed.iter().filter(|one| one.is_among(&used)).map(|one| &one.key));
+    let text = |([old, new], [before, after]): (&[Outline<'_>; 2], &[String; 2])| {
+        with_imports(&select(old, new, &|one| !keys.contains(&one.key)), [after, after, before])
+    };
+    files.iter().zip(texts).map(text).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fix_is_taken_out_with_what_it_needs_to_compile() {
+        let old = "func a() { gone() }\nfunc b() { a() }\nfunc c() { 1 }\nfunc gone() {}\n";
+        let new = "func a(n int) { limit }\nfunc b() { a(1) }\nfunc c() { 2 }\nconst limit = 1\n";
+        let texts =
+            reverted(&[[old.into(), new.into()]], &[Key { name: "a".into(), ..Key::default() }].into());
+        assert_eq!(texts, [old.replace("{ 1 }\n", "{ 2 }\nconst limit = 1\n")]);
+    }
+}

@@ -1,0 +1,113 @@
+//! Compares the port of a jar's fix with upstream's releases, method by method.
+//!
+//! Maven's advisories name no methods. All that the fixing release changes therefore count as vulnerable, with their callers.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use suture_advisory::incoming::FixLocation;
+use suture_classes::reach::{Ids, Methods};
+
+use crate::judge::Doubt;
+use suture_builder::BuildError;
+use suture_builder::changes::{Changes, Upstream as _, differing, read};
+use suture_builder::maven::sources::Sources;
+
+/// The methods of each release, and of the running version.
+#[derive(Default)]
+pub(super) struct Published(BTreeMap<Option<String>, Rc<Methods>>);
+
+impl Published {
+    fn get(&mut self, sources: &Sources, version: Option<&str>) -> Result<Rc<Methods>, BuildError> {
+        let key = version.map(str::to_owned);
+        if !self.0.contains_key(&key) {
+            let unreadable =
+                || BuildError::doing("reading a published jar")(std::io::ErrorKind::InvalidData.into());
+            self.0.insert(key.clone(), Rc::new(Methods::of(&sources.jar(version)?).ok_or_else(unreadable)?));
+        }
+        Ok(Rc::clone(&self.0[&key]))
+    }
+}
+
+pub(super) struct Reference {
+    release: String,
+    /// The release before that, if it is known.
+    pub(super) before: Option<String>,
+    /// The sources of the running and the fixed version.
+    trees: [PathBuf; 2],
+    running: Rc<Methods>,
+    fixed: Rc<Methods>,
+    /// The methods that the fixing release changes.
+    changed: Ids,
+}
+
+impl Reference {
+    pub(super) fn new(
+        sources: &mut Sources,
+        published: &mut Published,
+        fix: &FixLocation,
+    ) -> Result<Self, BuildError> {
+        let release = fix.release.as_ref().unwrap_or(&fix.version).clone();
+        let before = fix.release.as_ref().and_then(|release| sources.previous(release).ok()?);
+        let (running, fixed) = (published.get(sources, None)?, published.get(sources, Some(&release))?);
+        let changed = fixed.changed(&*published.get(sources, before.as_deref())?);
+        Ok(Self {
+            trees: [sources.tree(None)?, sources.tree(Some(&release))?],
+            release,
+            before,
+            running,
+            fixed,
+            changed,
+        })
+    }
+
+    /// A port in which its files, and those that their changed methods need, are as the fixed release has them.
+    pub(super) fn completed(&self, port: &Changes) -> Changes {
+        let own = self.changed.iter().filter(|id| port.contains_key(Path::new(self.fixed.file(id))));
+        let needed = &self.fixed.reached(&own.cloned().collect()) & &self.fixed.changed(&self.running);
+        let files = needed
+            .iter()
+            .map(|id| self.fixed.file(id))
+            .filter(|file| suture_advisory::recipe::is_inner_path(file));
+        differing(&self.trees, files.map(PathBuf::from).chain(port.keys().cloned()))
+    }
+
+    /// `ports` are the port in its trial and by itself, and `picked` is the jar with its commits or its recipe.
+    pub(super) fn doubt(&self, ports: &[(Changes, Rc<Methods>)], picked: Option<&Methods>) -> Option<Doubt> {
+        if self.changed.is_empty() {
+            return Some(Doubt::unknown(&format!("{} changes no method", self.release)));
+        }
+        let (mut lacking, mut untouched) = (self.fixed.reached(&self.changed), self.changed.clone());
+        for (changes, methods) in ports {
+            // Another compiler makes other code of the same source.
+            let has_source = |file: &Path| {
+                let ours =
+                    changes.get(file).map_or_else(|| read(&self.trees[0], file), |[_, new]| new.clone());
+                ours.is_some() && ours == read(&self.trees[1], file)
+            };
+            lacking = &lacking & &self.fixed.changed(methods);
+            lacking.retain(|id| !has_source(self.fixed.file(id).as_ref()));
+            untouched = &untouched - &methods.changed(&self.running);
+        }
+        // A test can't stand in for a change of the release that the commits' own methods lead to.
+        let own = picked.map(|picked| &picked.changed(&self.running) & &self.changed).unwrap_or_default();
+        let is_testable =
+            !own.is_empty() && self.fixed.callees(own, usize::MAX).is_disjoint(&(&untouched & &lacking));
+        Doubt::about(&self.release, &self.fixed.shown(&lacking), is_testable)
+    }
+
+    /// The newest release of the line, and its further changes to the patched methods and their callees.
+    pub(super) fn later(
+        &self,
+        sources: &mut Sources,
+        published: &mut Published,
+        port: Option<&Methods>,
+    ) -> Result<(String, Vec<String>), BuildError> {
+        let newest = sources.newest(&self.release)?;
+        let patched = port.map_or_else(|| self.changed.clone(), |port| port.changed(&self.running));
+        let later =
+            &self.fixed.callees(patched, 1) & &self.fixed.changed(&*published.get(sources, Some(&newest))?);
+        Ok((newest, self.fixed.shown(&later)))
+    }
+}

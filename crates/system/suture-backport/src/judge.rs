@@ -1,0 +1,335 @@
+//! Lets the fixed release judge each port, whether it comes from a link, a release or a recipe.
+//!
+//! A port is *confirmed* if the code that the vulnerable functions reach equals that of the fixed release, or if a test
+//! passes with it and fails once this fix alone is taken out. Any other port goes live only if the user has taken it.
+//! A port is refused if it fails a test that the running version passes, or one that the release passes only with the fix.
+//!
+//! Ports that depend on a test are tested before their trial, because a build of the whole program costs more.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use suture_proposal::upstream::TestOutcome::{self, Failed, Passed};
+use suture_proposal::upstream::{Confirmation, UpstreamTest};
+use suture_search::{Obstacle, Refusal, Set};
+use suture_text::page::{clean, counted, listed};
+
+use super::Ports;
+use suture_builder::BuildError;
+use suture_builder::test_run::{NO_TIME, not_run};
+
+/// A release may change hundreds of tests.
+const TESTS_MAX: usize = 20;
+const LATER_TESTS_MAX: usize = 10;
+/// For compiling and running one suite on one source.
+const SUITE_TIME: Duration = Duration::from_mins(5);
+
+/// A test of upstream.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Test {
+    /// The number of the files that it is compiled from.
+    pub(crate) suite: usize,
+    /// The Go package or the Java class.
+    pub(crate) package: String,
+    pub(crate) name: String,
+    pub(crate) role: Role,
+}
+
+/// What a test can show.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    /// It comes with the fix.
+    Fix,
+    /// The same, but upstream has changed it since, so a port with later repairs may fail it.
+    Superseded,
+    /// It comes from the newest release, and can only show a regression.
+    Later,
+}
+
+/// The code on which tests run.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Source {
+    /// The running version with these changes.
+    Trial(Set),
+    /// The same with one fix taken out again.
+    TrialWithout(Set, usize),
+    /// The fixed release of a fix.
+    Release(usize),
+    /// The same with that fix taken out.
+    ReleaseWithout(usize),
+}
+
+/// Why the code of a port doesn't confirm it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Doubt {
+    pub(crate) why: String,
+    /// Whether the fix can be told from the rest of its release, so that a test can confirm it.
+    pub(crate) is_testable: bool,
+}
+
+impl Doubt {
+    pub(crate) fn about(release: &str, differing: &[String], is_testable: bool) -> Option<Self> {
+        let names: Vec<_> = differing.iter().map(|name| format!("`{name}`")).collect();
+        let why = clean(&format!("the port differs from {release} in {}", listed(&names, 6)));
+        (!names.is_empty()).then_some(Self { why, is_testable })
+    }
+
+    pub(crate) fn unknown(why: &dyn std::fmt::Display) -> Self {
+        Self { why: format!("the port can't be compared with the fixed release ({why})"), is_testable: false }
+    }
+}
+
+impl Test {
+    fn title(&self) -> String {
+        clean(&format!("{}.{}", self.package.rsplit('/').next().unwrap_or_default(), self.name))
+    }
+}
+
+/// Judges the ports of one file.
+#[derive(Default)]
+pub struct Judge {
+    /// The findings about each accepted fix.
+    pub findings: BTreeMap<usize, (Confirmation, Vec<UpstreamTest>)>,
+    /// The fixes whose unconfirmed ports the user takes, now that no other is left.
+    taken: Set,
+    /// The tests that have shown a regression. No other change may break them either.
+    watched: BTreeSet<Test>,
+    /// An error says why nothing could run, which the next trial may change.
+    outcomes: BTreeMap<(Test, Source), Result<TestOutcome, String>>,
+}
+
+/// The judge at work on one trial.
+struct Check<'a> {
+    judge: &'a mut Judge,
+    ports: &'a mut dyn Ports,
+    trial: &'a Set,
+    on_step: &'a mut dyn FnMut(&str),
+}
+
+impl Judge {
+    /// Whether a trial is worth its build. Otherwise the search has got a refusal.
+    pub fn admits(
+        &mut self,
+        ports: &mut dyn Ports,
+        trial: &Set,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<bool, BuildError> {
+        Ok(!ports.is_judged_first() || Check { judge: self, ports, trial, on_step }.run(false)?)
+    }
+
+    /// Whether the accepted changes are the final choice. Otherwise the search goes on.
+    pub fn approves(
+        &mut self,
+        ports: &mut dyn Ports,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<bool, BuildError> {
+        let known = self.taken.len();
+        for fix in 0..ports.locations().len() {
+            if ports.locations()[fix].takes_unconfirmed
+                && ports.search().result(fix).is_err()
+                && self.taken.insert(fix)
+            {
+                ports.search().allow_unconfirmed(fix);
+            }
+        }
+        let trial = &ports.search().accepted().clone();
+        Ok(self.taken.len() == known && Check { judge: self, ports, trial, on_step }.run(true)?)
+    }
+}
+
+fn unconfirmed(Doubt { why, .. }: &Doubt) -> Refusal {
+    Obstacle::Unconfirmed.because(format!("{why}, and no test of the fix confirms it"))
+}
+
+impl Check<'_> {
+    fn run(mut self, is_final: bool) -> Result<bool, BuildError> {
+        self.judge.findings.clear();
+        self.judge.outcomes.retain(|_, outcome| outcome.is_ok());
+        let (mut open, mut holds) = (Vec::new(), true);
+        for (fix, change) in self.ports.search().choices(self.trial) {
+            // Whoever installs a recipe takes its port.
+            let is_taken = self.judge.taken.contains(&fix) || self.ports.locations()[fix].recipe.is_some();
+            if is_taken && !is_final {
+                continue;
+            }
+            let (doubt, tests) = (self.ports.doubt(fix, change, self.trial)?, self.tests(fix, false));
+            tracing::debug!(fix, change, ?doubt, tests = tests.len());
+            match doubt {
+                Some(doubt) if !is_taken && (!doubt.is_testable || tests.is_empty()) => {
+                    self.ports.search().disqualify(fix, change, unconfirmed(&doubt));
+                    holds = false;
+                }
+                None if !is_final => {}
+                doubt => open.push((fix, change, doubt, is_taken)),
+            }
+        }
+        if !holds || open.is_empty() || !self.ports.prepare(self.trial, self.on_step)? && !is_final {
+            return Ok(holds);
+        }
+        let mut tests: BTreeSet<_> = open.iter().flat_map(|(fix, ..)| self.tests(*fix, is_final)).collect();
+        tests.extend(self.judge.watched.clone());
+        if self.refuse_regressions(Vec::from_iter(tests))? {
+            return Ok(false);
+        }
+        for (fix, change, doubt, is_taken) in open {
+            let ported = Source::Trial(self.trial.clone());
+            let is_undecided = |test: &Test| self.judge.outcomes[&self.key(test, &ported)].is_err();
+            if !is_final && self.tests(fix, false).iter().any(is_undecided) {
+                continue;
+            }
+            let refusal = match self.failed_test(fix)? {
+                None => self.confirm(fix, doubt)?.filter(|_| !is_taken),
+                refusal => refusal,
+            };
+            if let Some(refusal) = refusal {
+                tracing::debug!(fix, change, ?refusal);
+                self.ports.search().disqualify(fix, change, refusal);
+                holds = false;
+            }
+        }
+        Ok(holds)
+    }
+
+    fn tests(&self, fix: usize, with_later: bool) -> Vec<Test> {
+        let (later, own): (Vec<_>, Vec<_>) =
+            self.ports.tests(fix).iter().partition(|test| test.role == Role::Later);
+        let later = later.into_iter().take(LATER_TESTS_MAX).filter(|_| with_later);
+        own.into_iter().take(TESTS_MAX).chain(later).cloned().collect()
+    }
+
+    /// Refuses the changes that break a test which the running version passes. Returns whether there are any.
+    fn refuse_regressions(&mut self, tests: Vec<Test>) -> Result<bool, BuildError> {
+        let mut failed = self.having(&Failed, tests, &Source::Trial(self.trial.clone()))?;
+        failed.retain(|test| test.role != Role::Superseded);
+        let mut broken = self.having(&Passed, failed, &Source::Trial(Set::new()))?;
+        broken.dedup_by_key(|test| test.package.clone());
+        for test in &broken {
+            let why = format!("upstream's test {} passes before the port and fails after it", test.title());
+            let cause = self.cause(test)?;
+            tracing::debug!(cause, why);
+            self.ports.search().reject(cause, Obstacle::Test.because(why));
+            self.judge.watched.insert(test.clone());
+        }
+        Ok(!broken.is_empty())
+    }
+
+    /// The change that breaks a test by itself. Otherwise it is one that can't be tested alone, or that the test came with.
+    fn cause(&mut self, test: &Test) -> Result<usize, BuildError> {
+        let mut owners = self.ports.search().choices(self.trial);
+        owners.retain(|fix, _| self.ports.tests(*fix).contains(test));
+        let (mut suspects, mut untested) = (Vec::from_iter(self.trial.clone()), None);
+        suspects.sort_by_key(|change| {
+            (!self.ports.affects(*change, test), owners.values().all(|own| own != change))
+        });
+        for suspect in suspects.iter().copied() {
+            match self.outcomes(std::slice::from_ref(test), &Source::Trial([suspect].into()))?[0] {
+                Failed => return Ok(suspect),
+                Passed => {}
+                TestOutcome::NotRun(_) => untested = untested.or(Some(suspect)),
+            }
+        }
+        Ok(untested.unwrap_or(suspects[0]))
+    }
+
+    /// The refusal for a test of the fix that the port fails. The tests of a release's other changes don't count.
+    fn failed_test(&mut self, fix: usize) -> Result<Option<Refusal>, BuildError> {
+        let mut tests = self.tests(fix, false);
+        tests.retain(|test| test.role == Role::Fix);
+        let ported = Source::Trial(self.trial.clone());
+        for (outcome, source) in
+            [(Failed, ported), (Failed, Source::ReleaseWithout(fix)), (Passed, Source::Release(fix))]
+        {
+            tests = self.having(&outcome, tests, &source)?;
+        }
+        let why = |test: &Test| {
+            format!("upstream's test {} passes on the fixed release and fails on the port", test.title())
+        };
+        Ok(tests.first().map(|test| Obstacle::Test.because(why(test))))
+    }
+
+    /// Notes the findings about a fix, and returns the refusal if it is unconfirmed.
+    fn confirm(&mut self, fix: usize, doubt: Option<Doubt>) -> Result<Option<Refusal>, BuildError> {
+        let (tests, ported) = (self.tests(fix, false), Source::Trial(self.trial.clone()));
+        let (without, running) = (Source::TrialWithout(self.trial.clone(), fix), Source::Trial(Set::new()));
+        let passed = self.having(&Passed, tests.clone(), &ported)?;
+        let failed = self.having(&Failed, passed.clone(), &without)?;
+        // Taking out a part of a change may break what the running version does right.
+        let idle = if doubt.is_some() { self.having(&Passed, failed, &running)? } else { Vec::new() };
+        let result = |test: &Test| {
+            let before = self
+                .known(test, if passed.contains(test) && !idle.contains(test) { &without } else { &running });
+            UpstreamTest { name: test.title(), before, after: self.known(test, &ported) }
+        };
+        let mut results: Vec<_> = tests.iter().map(result).collect();
+        results.sort_by(|one, other| one.name.cmp(&other.name));
+        let skipped =
+            self.ports.tests(fix).iter().filter(|test| test.role != Role::Later).count() - tests.len();
+        if skipped > 0 {
+            let outcome = not_run(&format!("only {TESTS_MAX} tests of a fix are run"));
+            results.push(UpstreamTest {
+                name: counted(skipped, "other test"),
+                before: outcome.clone(),
+                after: outcome,
+            });
+        }
+        let (confirmation, refusal) = match (doubt, results.iter().find(|test| test.is_evidence())) {
+            (None, _) => (Confirmation::SameCode, None),
+            (Some(doubt), Some(test)) if doubt.is_testable => (Confirmation::Test(test.name.clone()), None),
+            (Some(doubt), _) => (Confirmation::Unconfirmed(doubt.why.clone()), Some(unconfirmed(&doubt))),
+        };
+        self.judge.findings.insert(fix, (confirmation, results));
+        Ok(refusal)
+    }
+
+    /// A test isn't repeated for a trial that differs only in changes which don't affect it.
+    fn key(&self, test: &Test, source: &Source) -> (Test, Source) {
+        let mut source = source.clone();
+        if let Source::Trial(changes) | Source::TrialWithout(changes, _) = &mut source {
+            changes.retain(|change| self.ports.affects(*change, test));
+        }
+        (test.clone(), source)
+    }
+
+    fn known(&self, test: &Test, source: &Source) -> TestOutcome {
+        match self.judge.outcomes.get(&self.key(test, source)) {
+            Some(result) => result.clone().unwrap_or_else(|why| not_run(&why)),
+            None => not_run("its result wasn't needed"),
+        }
+    }
+
+    /// Those of the tests that have this outcome.
+    fn having(
+        &mut self,
+        wanted: &TestOutcome,
+        tests: Vec<Test>,
+        source: &Source,
+    ) -> Result<Vec<Test>, BuildError> {
+        let outcomes = self.outcomes(&tests, source)?;
+        Ok(tests
+            .into_iter()
+            .zip(outcomes)
+            .filter_map(|(test, outcome)| (outcome == *wanted).then_some(test))
+            .collect())
+    }
+
+    /// Only an interruption is an error.
+    fn outcomes(&mut self, tests: &[Test], source: &Source) -> Result<Vec<TestOutcome>, BuildError> {
+        let mut pending: Vec<_> =
+            tests.iter().filter(|test| !self.judge.outcomes.contains_key(&self.key(test, source))).collect();
+        pending.sort();
+        for suite in pending.chunk_by(|one, other| one.suite == other.suite) {
+            (self.on_step)(&clean(&format!("running upstream's tests of {}", suite[0].package)));
+            let result = match self.ports.run_tests(suite, source, Instant::now() + SUITE_TIME) {
+                Err(error @ BuildError::Interrupted { .. }) => return Err(error),
+                result => result.map_err(|error| error.to_string()),
+            };
+            tracing::debug!(source = ?self.key(suite[0], source).1, ?result);
+            for test in suite {
+                let own =
+                    result.clone().map(|mut all| all.remove(&test.name).unwrap_or_else(|| not_run(NO_TIME)));
+                self.judge.outcomes.insert(self.key(test, source), own);
+            }
+        }
+        Ok(tests.iter().map(|test| self.known(test, source)).collect())
+    }
+}

@@ -1,0 +1,169 @@
+//! Carries out a recipe, or the commits of an advisory, on the source of the running version.
+
+use std::path::{Path, PathBuf};
+
+use suture_advisory::incoming::FixLink;
+use suture_advisory::recipe::{FilePart, Recipe, Releases, Take};
+
+use super::commits::{self, Repositories};
+use super::text::{Merges, keeps_code, with_hunks};
+use suture_builder::changes::{Changes, Content, TestFile, Upstream, differing, read};
+use suture_builder::{BuildError, PortError};
+
+/// One fix for the running version.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Backport {
+    pub(crate) changes: Changes,
+    /// They are not merged, because tests conflict much more often than the code does.
+    pub(crate) tests: Vec<TestFile>,
+}
+
+/// A reference to these files of a change between releases.
+pub(crate) fn take_of<'p>(releases: Option<Releases>, files: impl Iterator<Item = &'p PathBuf>) -> Take {
+    let files = files.flat_map(|file| FilePart::try_from(file.display().to_string())).collect();
+    Take { releases, commit: None, files }
+}
+
+/// Merges the change of a file from the second content to the third into the first. `None` if they conflict.
+pub(crate) type Merge = fn(&Path, [&Content; 3]) -> Result<Option<Content>, BuildError>;
+
+/// The changes of the running version that one fix has made so far.
+pub(crate) struct Port<'a> {
+    upstream: &'a mut dyn Upstream,
+    running: PathBuf,
+    changes: Changes,
+    tests: Vec<TestFile>,
+    merge: Merge,
+}
+
+impl<'a> Port<'a> {
+    pub(crate) fn new(upstream: &'a mut dyn Upstream) -> Result<Self, BuildError> {
+        Self::merging(upstream, |_, sides| Merges::default().merge(sides))
+    }
+
+    pub(crate) fn merging(upstream: &'a mut dyn Upstream, merge: Merge) -> Result<Self, BuildError> {
+        Ok(Self {
+            running: upstream.tree(None)?,
+            upstream,
+            changes: Changes::new(),
+            tests: Vec::new(),
+            merge,
+        })
+    }
+
+    pub(crate) fn of_recipe(
+        mut self,
+        recipe: &Recipe,
+        git: &mut Repositories,
+    ) -> Result<Backport, BuildError> {
+        recipe.check().map_err(PortError::Recipe)?;
+        for take in &recipe.takes {
+            let named = take.files.iter().map(|part| PathBuf::from(&part.path));
+            let mut changes = match (&take.releases, &take.commit) {
+                (Some(releases), _) if take.files.is_empty() => self.upstream.between(releases)?,
+                (Some(Releases { from, to, .. }), _) => {
+                    differing(&[self.upstream.tree(Some(from))?, self.upstream.tree(Some(to))?], named)
+                }
+                (_, Some(commit)) => {
+                    let fetched = git.fetch(commit)?;
+                    self.tests.extend(fetched.tests(&[&self.running]));
+                    if take.files.is_empty() {
+                        commits::located(fetched.changes, &[&self.running])?
+                    } else {
+                        commits::named(&fetched.changes, named)
+                    }
+                }
+                (None, None) => continue,
+            };
+            for FilePart { path, lines, .. } in &take.files {
+                let unchanged = |place| PortError::Recipe(format!("it takes {place}, which has not changed"));
+                let [old, new] = changes.get_mut(Path::new(path)).ok_or_else(|| unchanged(path.clone()))?;
+                if !lines.is_empty() {
+                    let text =
+                        with_hunks([&*old, &*new].map(|side| side.as_deref().unwrap_or_default()), lines)?;
+                    *new = Some(text.map_err(|line| unchanged(format!("{path}:{line}")))?.into());
+                }
+            }
+            self.tests.extend(changes.extract_if(.., |path, _| commits::is_test(path)).map(TestFile::new));
+            self.merge(changes, "the recipe")?;
+        }
+        for edit in &recipe.edits {
+            let content = self.content(edit.file.clone().into());
+            let text = edit.apply(&String::from_utf8_lossy(content.as_deref().unwrap_or_default()));
+            *content = Some(text.map_err(PortError::Recipe)?.into_bytes().into());
+        }
+        Ok(self.finish())
+    }
+
+    /// Nobody has reviewed these commits, so the `fixed` release must contain the code of each.
+    /// Where it has edited the lines beside that code, its version of the file is taken.
+    /// A commit of another release may be the same change for another branch, so it is left out if it doesn't fit.
+    pub(crate) fn of_commits(
+        mut self,
+        links: &[FixLink],
+        fixed: &str,
+        git: &mut Repositories,
+    ) -> Result<Backport, BuildError> {
+        let [inside, outside] = git.resolve(links, fixed)?;
+        let origin = "the commit that its advisory links to".to_owned();
+        let mut outcome = Err(PortError::Unreleased { origin, version: fixed.to_owned() }.into());
+        for commit in inside.iter().chain(&outside) {
+            let fetched = git.fetch(commit)?;
+            let tests = fetched.tests(&[&self.running]);
+            match self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed) {
+                Err(error) if inside.contains(commit) => return Err(error),
+                Err(error) => outcome = outcome.or(Err(error)),
+                Ok(()) => {
+                    self.tests.extend(tests);
+                    outcome = Ok(());
+                }
+            }
+        }
+        outcome.map(|()| self.finish())
+    }
+
+    pub(crate) fn of_releases(mut self, releases: &Releases) -> Result<Backport, BuildError> {
+        let changes = self.upstream.between(releases)?;
+        self.merge(changes, &releases.to).map(|()| self.finish())
+    }
+
+    fn merge_released(&mut self, changes: Changes, origin: &str, version: &str) -> Result<(), BuildError> {
+        let fixed = self.upstream.tree(Some(version))?;
+        let mut changes = commits::located(changes, &[&self.running, &fixed])?;
+        for (file, [old, new]) in &mut changes {
+            let released = read(&fixed, file);
+            let merged = Merges::default().merge([&released, old, new])?;
+            if merged.is_none() && keeps_code([&released, old, new]) {
+                *new = released;
+            } else if merged != Some(released) {
+                return Err(
+                    PortError::Unreleased { origin: origin.to_owned(), version: version.to_owned() }.into()
+                );
+            }
+        }
+        self.merge(changes, origin)
+    }
+
+    /// Merges all files or none.
+    fn merge(&mut self, changes: Changes, origin: &str) -> Result<(), BuildError> {
+        let mut merged = Vec::new();
+        for (file, [old, new]) in changes {
+            let content = (self.merge)(&file, [self.content(file.clone()), &old, &new])?;
+            merged.push((content.ok_or_else(|| PortError::conflict(&file, origin))?, file));
+        }
+        for (content, file) in merged {
+            *self.content(file) = content;
+        }
+        Ok(())
+    }
+
+    fn content(&mut self, file: PathBuf) -> &mut Content {
+        let running = |file: &PathBuf| [(); 2].map(|()| read(&self.running, file));
+        &mut self.changes.entry(file).or_insert_with_key(running)[1]
+    }
+
+    fn finish(mut self) -> Backport {
+        self.changes.retain(|_, [old, new]| old != new);
+        Backport { changes: self.changes, tests: self.tests }
+    }
+}

@@ -1,0 +1,95 @@
+//! Merges and selects the changes of one source file.
+
+use std::collections::BTreeMap;
+use std::ops::{Range, RangeInclusive};
+
+use suture_builder::BuildError;
+use suture_builder::changes::Content;
+use suture_builder::patch;
+
+/// Remembers each three-way merge, since most trials repeat it. A conflict has no content.
+#[derive(Default)]
+pub(crate) struct Merges(BTreeMap<[Content; 3], Content>);
+
+impl Merges {
+    /// Merges the change from the second file to the third into the first. `None` if they conflict.
+    pub(crate) fn merge(
+        &mut self,
+        sides @ [ours, old, new]: [&Content; 3],
+    ) -> Result<Option<Content>, BuildError> {
+        if ours == old || ours == new {
+            return Ok(Some(new.clone()));
+        } else if old == new {
+            return Ok(Some(ours.clone()));
+        }
+        let sides = sides.map(Clone::clone);
+        if let [Some(ours), Some(old), Some(new)] = &sides
+            && !self.0.contains_key(&sides)
+        {
+            self.0.insert(sides.clone(), patch::merge([ours, old, new])?.map(Into::into));
+        }
+        Ok(self.0.get(&sides).cloned().filter(Option::is_some))
+    }
+}
+
+/// Whether the first file has the lines of code that the third adds to the second, and lacks those that it removes.
+pub(crate) fn keeps_code(sides: [&Content; 3]) -> bool {
+    let mut counts = BTreeMap::<_, [usize; 3]>::new();
+    for (side, text) in sides.into_iter().enumerate() {
+        let lines = text.as_deref().unwrap_or_default().split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+        for line in
+            lines.filter(|line| !line.starts_with(b"//") && line.iter().any(u8::is_ascii_alphanumeric))
+        {
+            counts.entry(line).or_default()[side] += 1;
+        }
+    }
+    counts.retain(|_, [_, old, new]| old != new);
+    !counts.is_empty()
+        && counts.values().all(|[later, old, new]| if new > old { later >= new } else { later <= new })
+}
+
+/// The old text with the hunks that touch these lines of the new one. The inner error is a range that touches none.
+///
+/// A deletion touches the line above it, which is also how `diff -U0` numbers it.
+pub(crate) fn with_hunks(
+    sides: [&[u8]; 2],
+    wanted: &[RangeInclusive<usize>],
+) -> Result<Result<Vec<u8>, usize>, BuildError> {
+    let hunks = patch::hunks(sides)?;
+    let touches = |added: &Range<usize>, range: &RangeInclusive<usize>| {
+        (added.start + 1).min(added.end) <= *range.end() && *range.start() <= added.end
+    };
+    if let Some(idle) = wanted.iter().find(|range| !hunks.iter().any(|[_, added]| touches(added, range))) {
+        return Ok(Err(*idle.start()));
+    }
+    let [mut lines, new] = sides.map(|text| text.split_inclusive(|byte| *byte == b'\n').collect::<Vec<_>>());
+    for [removed, added] in hunks.into_iter().rev() {
+        if wanted.iter().any(|range| touches(&added, range)) {
+            lines.splice(removed, new[added].iter().copied());
+        }
+    }
+    Ok(Ok(lines.concat()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_edit_may_add_code_but_not_undo_any() {
+        let keeps = |later: &str| {
+            keeps_code(
+                [later, "// a\nweak", "// b\ncheck"].map(|text| Some(text.as_bytes().into())).each_ref(),
+            )
+        };
+        assert_eq!(["// c\nmore\ncheck", "more", "weak\ncheck"].map(keeps), [true, false, false]);
+    }
+
+    #[test]
+    fn a_hunk_is_taken_whole_or_not_at_all() {
+        let taken = |range| with_hunks([b"a\nb\nc\nd\ne", b"x\ny\na\nB\nc\ne"], &[range]).unwrap();
+        assert_eq!(taken(2..=2).unwrap(), b"x\ny\na\nb\nc\nd\ne");
+        assert_eq!(taken(4..=5).unwrap(), b"a\nB\nc\ne");
+        assert_eq!(taken(3..=3), Err(3));
+    }
+}
