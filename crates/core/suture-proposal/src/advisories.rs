@@ -380,6 +380,7 @@ impl<'a> History<'a> {
             })
         });
         FixLocation {
+            is_probed: false,
             takes_unconfirmed: false,
             commits,
             recipe: self.advisories.recipe(id, from).filter(|recipe| recipe.not_affected.is_none()).cloned(),

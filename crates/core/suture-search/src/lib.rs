@@ -210,9 +210,16 @@ impl Search {
     pub fn result(&self, fix: usize) -> Result<usize, Vec<&Refusal>> {
         self.choices(&self.accepted).remove(&fix).ok_or_else(|| {
             let mut seen = BTreeSet::new();
-            let refusal = |one: &usize| self.refused.get(one).or(self.disqualified.get(&(fix, *one)));
-            self.options[fix].iter().filter_map(refusal).filter(|refusal| seen.insert(&refusal.why)).collect()
+            let all = self.refusals(fix).into_iter().map(|(_, refusal)| refusal);
+            all.filter(|refusal| seen.insert(&refusal.why)).collect()
         })
+    }
+
+    /// The refused candidates of a fix, the best first.
+    pub fn refusals(&self, fix: usize) -> Vec<(usize, &Refusal)> {
+        let refusal =
+            |one: &usize| Some((*one, self.refused.get(one).or(self.disqualified.get(&(fix, *one)))?));
+        self.options[fix].iter().filter_map(refusal).collect()
     }
 
     /// The candidates of each fix that are not disqualified.

@@ -107,12 +107,13 @@ impl<'a> GoFixes<'a> {
                 Choice::of(&mut trees, &mut compared, advised, fixes, &mut git);
             let tests = reference
                 .iter()
+                .filter(|_| !fix.is_probed)
                 .flat_map(|reference| suites.find(&mut trees, reference, fix, &tests))
                 .flatten()
                 .collect();
             let drafts =
                 candidates.iter().flatten().filter_map(|one| one.draft(&trees.running(&one.module).ok()?));
-            tracing::debug!(fix = known.len(), fix.version, own = ?reference.as_ref().map(|found| reference::shown(&found.own)));
+            tracing::debug!(fix = known.len(), fix.version, ?fix.packages, own = ?reference.as_ref().map(|found| reference::shown(&found.own)));
             known.push(Fix {
                 settled: candidates.as_ref().err().cloned().map(FixState::Refused),
                 reference: reference.map_err(|error| error.to_string()),
@@ -396,7 +397,13 @@ impl Ports for GoFixes<'_> {
     fn states(&self) -> Vec<FixState> {
         let is_unlocated =
             |fix: &FixLocation| fix.packages.is_empty() && fix.commits.is_empty() && fix.recipe.is_none();
-        let searched = |fix| match self.search.result(fix).map_err(|all| reason(&all)) {
+        // A larger candidate may be refused for another change than the fix.
+        let why = |fix| {
+            let mut all = self.search.refusals(fix);
+            all.sort_by_key(|(number, _)| self.candidates[*number].size());
+            reason(&all.into_iter().map(|(_, refusal)| refusal).collect::<Vec<_>>())
+        };
+        let searched = |fix| match self.search.result(fix).map_err(|_| why(fix)) {
             Ok(change) => FixState::Accepted(change),
             Err(why) if is_unlocated(&self.locations[fix]) => FixState::Refused(format!(
                 "{why} (its advisory names no package and no commit, so the whole release was tried)"

@@ -152,10 +152,10 @@ impl Check<'_> {
             if is_taken && !is_final {
                 continue;
             }
-            let (doubt, tests) = (self.ports.doubt(fix, change, self.trial)?, self.tests(fix, false));
-            tracing::debug!(fix, change, ?doubt, tests = tests.len());
+            let doubt = self.ports.doubt(fix, change, self.trial)?;
             match doubt {
-                Some(doubt) if !is_taken && (!doubt.is_testable || tests.is_empty()) => {
+                Some(doubt) if !(is_taken || doubt.is_testable && self.may_have_evidence(fix)?) => {
+                    tracing::debug!(fix, change, doubt.why);
                     self.ports.search().disqualify(fix, change, unconfirmed(&doubt));
                     holds = false;
                 }
@@ -190,9 +190,21 @@ impl Check<'_> {
         Ok(holds)
     }
 
+    /// A test that the running version passes can confirm no port, so one run of it spares those with each candidate.
+    fn may_have_evidence(&mut self, fix: usize) -> Result<bool, BuildError> {
+        let tests = self.tests(fix, false);
+        Ok(!tests.is_empty()
+            && (!self.ports.prepare(self.trial, self.on_step)?
+                || self.having(&Passed, tests.clone(), &Source::Trial(Set::new()))?.len() < tests.len()))
+    }
+
+    fn all_tests(&self, fix: usize) -> &[Test] {
+        if self.ports.locations()[fix].is_probed { &[] } else { self.ports.tests(fix) }
+    }
+
     fn tests(&self, fix: usize, with_later: bool) -> Vec<Test> {
         let (later, own): (Vec<_>, Vec<_>) =
-            self.ports.tests(fix).iter().partition(|test| test.role == Role::Later);
+            self.all_tests(fix).iter().partition(|test| test.role == Role::Later);
         let later = later.into_iter().take(LATER_TESTS_MAX).filter(|_| with_later);
         own.into_iter().take(TESTS_MAX).chain(later).cloned().collect()
     }
@@ -263,7 +275,7 @@ impl Check<'_> {
         let mut results: Vec<_> = tests.iter().map(result).collect();
         results.sort_by(|one, other| one.name.cmp(&other.name));
         let skipped =
-            self.ports.tests(fix).iter().filter(|test| test.role != Role::Later).count() - tests.len();
+            self.all_tests(fix).iter().filter(|test| test.role != Role::Later).count() - tests.len();
         if skipped > 0 {
             let outcome = not_run(&format!("only {TESTS_MAX} tests of a fix are run"));
             results.push(UpstreamTest {
@@ -274,6 +286,7 @@ impl Check<'_> {
         }
         let (confirmation, refusal) = match (doubt, results.iter().find(|test| test.is_evidence())) {
             (None, _) => (Confirmation::SameCode, None),
+            _ if self.ports.locations()[fix].is_probed => (Confirmation::Probe, None),
             (Some(doubt), Some(test)) if doubt.is_testable => (Confirmation::Test(test.name.clone()), None),
             (Some(doubt), _) => (Confirmation::Unconfirmed(doubt.why.clone()), Some(unconfirmed(&doubt))),
         };

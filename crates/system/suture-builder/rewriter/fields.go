@@ -174,7 +174,7 @@ func (r *rewriter) checkValues(g *grown) error {
 			if given == "" {
 				given = "zero"
 			}
-			return fmt.Errorf("say what live objects get, with --value '%s.%s=VALUE'; new ones begin with %s", g.name.Name(), field.Name(), given)
+			return fmt.Errorf("live objects have no value for it, and new ones begin with %s; give them one with --value '%s.%s=VALUE'", given, g.name.Name(), field.Name())
 		}
 	}
 	if g.isWide {

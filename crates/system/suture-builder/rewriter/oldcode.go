@@ -38,7 +38,7 @@ func (r *rewriter) splitMethods(g *grown, old *unit) error {
 	s := split{g, map[types.Object]bool{}, map[ast.Node]bool{}, map[types.Object]bool{}, map[types.Object]bool{}}
 	for _, field := range g.added {
 		if g.values[field] != oldCode {
-			return fmt.Errorf("all its new fields need %s or none, so say --value '%s.%s=%[1]s'", oldCode, g.name.Name(), field.Name())
+			return fmt.Errorf("all its new fields need %s or none; say --value '%s.%s=%[1]s'", oldCode, g.name.Name(), field.Name())
 		}
 	}
 	own := []*unit{g.file.unit}

@@ -135,13 +135,12 @@ impl Builds {
         fs::remove_file(self.scratch.temporary().join(PROGRAM))?;
         fs::set_permissions(work.path().join(PROGRAM), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
         test_run::provide(&mut sandbox, work.path())?;
-        sandbox.mount(
-            "/tmp/package",
-            if package.data.is_dir() { Mount::ReadOnly(package.data.clone()) } else { Mount::Empty },
-        );
+        let (tree, directory) = &package.data;
+        sandbox.mount("/tmp/release", Mount::ReadOnly(tree.clone()));
+        let directory = quoted(&Path::new("/tmp/release").join(directory));
         for &name in &pending {
             let script = format!(
-                "cd /tmp/package && /tmp/work/{PROGRAM} -test.v -test.run {}",
+                "cd {directory}; /tmp/work/{PROGRAM} -test.v -test.run {}",
                 quoted(format!("^{name}$").as_ref())
             );
             let has_run = |said: &str| said.contains(&format!("--- PASS: {name} "));

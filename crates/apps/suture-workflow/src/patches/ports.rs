@@ -1,11 +1,12 @@
 //! Has the fix of each vulnerability ported by itself, and leaves the draft of a recipe for each that is refused.
 
+use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Recipe, Take};
 use suture_fleet_api::proposal::plain;
 use suture_host::Failure;
 use suture_host::pipeline::{Outcome, Ported, Request};
 use suture_proposal::update::{FixStatus, Step};
-use suture_proposal::upstream::{Confirmation, sentences};
+use suture_proposal::upstream::sentences;
 use suture_text::page::{clean, counted};
 
 use super::evidence::Evidence;
@@ -24,7 +25,9 @@ impl Maker<'_> {
             if let Some(why) = step.needs_restart(id) {
                 evidence.add_one(id, FixStatus::Open(why));
             } else {
-                fixes.push((step.from.name.clone(), step.fixes.get(id).cloned().unwrap_or_default()));
+                let fix = step.fixes.get(id).cloned().unwrap_or_default();
+                let is_probed = fix.recipe.as_ref().is_some_and(recipes::is_shipped);
+                fixes.push((step.from.name.clone(), FixLocation { is_probed, ..fix }));
                 tried.push((step, id));
             }
         }
@@ -57,17 +60,20 @@ impl Maker<'_> {
                 known.retain(|function| unrelated.contains(function));
             }
             match (&mut status, review) {
-                (FixStatus::Live, Some(mut review)) => {
-                    if review.doubt().is_some() && step.recipe(id).is_some_and(recipes::is_shipped) {
-                        review.confirmation = Confirmation::Probe;
-                    }
+                (FixStatus::Live, Some(review)) => {
                     for sentence in review.sentences() {
                         self.progress.detail(&clean(&format!("{id}: {sentence}")));
                     }
                     review.add_to(&mut evidence.ports, id);
                 }
-                (FixStatus::Open(why), Some(_)) => {
-                    *why = format!("{why}; `--unconfirmed {id}` tries that port all the same");
+                (FixStatus::Open(why), review) if step.recipe(id).is_none() => {
+                    // Only a recipe can have the options of `suture build`.
+                    let advice =
+                        |part| if str::contains(part, " --") { "a recipe can decide that" } else { part };
+                    *why = why.split("; ").map(advice).collect::<Vec<_>>().join("; ");
+                    why.extend(
+                        review.map(|_| format!("; `--unconfirmed {id}` tries that port all the same")),
+                    );
                 }
                 _ => {}
             }

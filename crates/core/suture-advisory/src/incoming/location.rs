@@ -9,6 +9,7 @@ use crate::recipe::Recipe;
 
 /// The fix of one vulnerability in one component.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct FixLocation {
     /// The first version that has the fix, and introduces no vulnerability that a later version fixes.
     pub version: String,
@@ -39,6 +40,9 @@ pub struct FixLocation {
     /// The recipe for the running version. It takes the place of all other sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<Recipe>,
+    /// Whether that recipe has passed its probe before it was shipped. Upstream's tests, which may take minutes, are then skipped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_probed: bool,
     /// Whether the user takes a port that can't be confirmed, if there is no other.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_unconfirmed: bool,

@@ -26,6 +26,8 @@ pub(super) struct Reference {
     pub(super) fixed: Version,
     /// The last release that may have repairs of the fix.
     pub(super) newest: Version,
+    /// What its commits or its recipe change.
+    pub(super) hint: Names,
     /// The vulnerable functions, and what its commits change.
     pub(super) roots: Keys,
     /// The changes of the fixing release that are this fix, as far as that is known.
@@ -108,6 +110,7 @@ impl Reference {
             before: trees.previous(module, &fixed).unwrap_or_default().filter(|_| fix.release.is_some()),
             newest: listed.chain(later).fold(fixed.clone(), Version::max),
             fixed,
+            hint: hint.clone(),
             roots: Keys::new(),
             own: Keys::new(),
             is_located: false,

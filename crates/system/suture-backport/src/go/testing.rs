@@ -1,11 +1,11 @@
 //! Finds upstream's tests for a fix and the sources of their package, and takes a fix out of a source again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use suture_advisory::incoming::FixLocation;
 
-use super::code::{self, Key};
+use super::code::{self, Items, Key};
 use super::merge::declarations::with_imports;
 use super::outline::{Declaration, Outline, reached, select};
 use super::reference::Reference;
@@ -32,7 +32,19 @@ struct Origin {
 
 /// The suites of all fixes. Those of one release share theirs.
 #[derive(Default)]
-pub(super) struct Suites(Vec<Origin>);
+pub(super) struct Suites {
+    all: Vec<Origin>,
+    /// The changed test files of a package between two trees.
+    changed: BTreeMap<([PathBuf; 2], PathBuf), Vec<Changed>>,
+}
+
+/// The declarations of a test file, and the tests that its change adds or alters, each after whether it is old.
+type Changed = (Items, Vec<(bool, String)>);
+
+fn changed(file: &TestFile) -> Changed {
+    let texts = file.texts();
+    (code::parse(&texts[1]), changed_tests(&texts))
+}
 
 /// The test files of a package by their paths in the module.
 fn listed(tree: &Path, directory: &Path) -> BTreeSet<PathBuf> {
@@ -43,25 +55,15 @@ fn listed(tree: &Path, directory: &Path) -> BTreeSet<PathBuf> {
         .collect()
 }
 
-/// The test files that differ in a package of two releases.
-fn between(trees: [&PathBuf; 2], directory: &Path) -> Vec<TestFile> {
-    differing(&trees.map(Clone::clone), listed(trees[1], directory)).into_iter().map(TestFile::new).collect()
-}
-
 /// The tests that these files add or alter, each after whether it uses none of the `near` names, and whether it is old.
-fn ranked(files: &[TestFile], near: &BTreeSet<String>) -> Vec<(bool, bool, String)> {
-    let of_file = |file: &TestFile| {
-        let texts = file.texts();
-        let items = code::parse(&texts[1]);
+fn ranked(files: &[Changed], near: &BTreeSet<String>) -> Vec<(bool, bool, String)> {
+    let of_file = |(items, tests): &Changed| {
         let users = items.iter().filter(|item| item.words().any(|word| near.contains(word)));
         let near: BTreeSet<_> = users.map(|item| &item.key.name).chain(near).collect();
         let is_near = |name: &str| {
             items.iter().any(|item| item.key.name == name && item.words().any(|word| near.contains(word)))
         };
-        changed_tests(&texts)
-            .into_iter()
-            .map(|(is_old, name)| (!is_near(&name), is_old, name))
-            .collect::<Vec<_>>()
+        tests.iter().map(|(is_old, name)| (!is_near(name), *is_old, name.clone())).collect::<Vec<_>>()
     };
     files.iter().flat_map(of_file).collect()
 }
@@ -72,13 +74,21 @@ fn near(
     reference: &Reference,
     fix: &FixLocation,
 ) -> Result<BTreeSet<String>, BuildError> {
+    if fix.recipe.is_some() {
+        // The advisory of a daemon may name its entry points, which most tests use.
+        let named = fix
+            .functions
+            .iter()
+            .filter(|name| reference.own.values().flatten().any(|key| key.name == **name));
+        return Ok(named.chain(reference.hint.values().flatten()).cloned().collect());
+    }
     let mut all = fix.functions.clone();
     for (owner, own) in &reference.own {
         let package = trees.code(owner, &reference.at(Some(&reference.fixed)))?;
         let code = || package.items.values().flatten().filter(|item| item.kind != code::Kind::Type);
         let mut names: BTreeSet<_> =
             code().filter(|item| own.contains(&item.key)).map(|item| &item.key.name).collect();
-        for _ in 0..if fix.recipe.is_some() { 0 } else { CALLERS_DEPTH } {
+        for _ in 0..CALLERS_DEPTH {
             let callers: Vec<_> =
                 code().filter(|item| item.words().any(|word| names.contains(word))).collect();
             names.extend(callers.into_iter().map(|item| &item.key.name));
@@ -90,10 +100,19 @@ fn near(
 
 impl Suites {
     fn number(&mut self, origin: Origin) -> usize {
-        self.0.iter().position(|known| *known == origin).unwrap_or_else(|| {
-            self.0.push(origin);
-            self.0.len() - 1
+        self.all.iter().position(|known| *known == origin).unwrap_or_else(|| {
+            self.all.push(origin);
+            self.all.len() - 1
         })
+    }
+
+    fn between(&mut self, trees: [&PathBuf; 2], directory: &Path) -> &[Changed] {
+        self.changed.entry((trees.map(Clone::clone), directory.to_owned())).or_insert_with_key(
+            |(trees, _)| {
+                let files = differing(trees, listed(&trees[1], directory));
+                files.into_iter().map(|file| changed(&TestFile::new(file))).collect()
+            },
+        )
     }
 
     /// The tests that the fixing release and the later ones add or alter. `given` are those of its recipe or its commits.
@@ -123,15 +142,17 @@ impl Suites {
                 .filter(|file| file.path.parent() == Some(directory) && !is_foreign(&file.path))
                 .cloned()
                 .collect();
-            let [mut own, mut later] =
-                [[&before, &fixed], [&fixed, &newest]].map(|sides| ranked(&between(sides, directory), &near));
+            let [mut own, mut later] = [[&before, &fixed], [&fixed, &newest]]
+                .map(|sides| ranked(self.between(sides, directory), &near));
             // A recipe is needed where a release has many other changes.
             own.retain(|(is_far, ..)| !is_far || fix.recipe.is_none());
             // The release has its own version of a commit's tests, unless they are those of an earlier fix.
             let is_of_release =
                 |name: &String| fix.recipe.is_some() || own.iter().any(|(.., known)| known == name);
-            let first: Vec<_> =
-                ranked(&added, &near).into_iter().filter(|(.., name)| is_of_release(name)).collect();
+            let first: Vec<_> = ranked(&added.iter().map(changed).collect::<Vec<_>>(), &near)
+                .into_iter()
+                .filter(|(.., name)| is_of_release(name))
+                .collect();
             added.retain(|_| fix.recipe.is_some());
             let (owner, package) = ((module.clone(), directory.to_owned()), import(module, directory));
             let suite = self.number(Origin { owner: owner.clone(), tree: fixed.clone(), added });
@@ -151,12 +172,12 @@ impl Suites {
     }
 
     pub(super) fn owner(&self, test: &Test) -> &ModulePath {
-        &self.0[test.suite].owner
+        &self.all[test.suite].owner
     }
 
     /// The package of these tests, which are of one suite.
     pub(super) fn package(&self, trees: &mut Trees<'_>, tests: &[&Test]) -> Result<Package, BuildError> {
-        let Origin { owner: (module, directory), tree, added } = &self.0[tests[0].suite];
+        let Origin { owner: (module, directory), tree, added } = &self.all[tests[0].suite];
         let (running, mut suite) = (trees.tree(module, &Versions::new())?, Suite::default());
         let target = Target::new(&trees.recipe, module, trees.source, [&running, &running, tree])?;
         let mut add = |layer, path: &Path, old: Option<&str>, text: &str| {
@@ -183,7 +204,7 @@ impl Suites {
         Ok(Package {
             import: import(replaced.map_or(module.as_str(), |(required, _)| required.path), directory),
             place: target.place().join(directory).components().collect(),
-            data: tree.join(directory),
+            data: (tree.clone(), directory.clone()),
             suite,
             tests: tests.iter().map(|test| test.name.clone()).collect(),
         })

@@ -213,8 +213,8 @@ pub struct Package {
     pub import: String,
     /// Its directory, as a fix names it.
     pub place: PathBuf,
-    /// Its directory in the release whose `testdata` the tests read.
-    pub data: PathBuf,
+    /// The tree of the release whose files the tests read, and its directory there.
+    pub data: (PathBuf, PathBuf),
     /// Its test files.
     pub suite: Suite,
     /// The names of the tests to run.

@@ -25,7 +25,7 @@ impl Candidate {
         all
     }
 
-    pub(super) fn size(&self) -> usize {
+    pub(in super::super) fn size(&self) -> usize {
         self.files.iter().map(|file| file.declarations.len()).sum()
     }
 
