@@ -144,6 +144,14 @@ impl Search {
         }
     }
 
+    /// Gives a fix another candidate, which comes right after one that it has.
+    pub fn offer(&mut self, fix: usize, after: usize, candidate: usize) {
+        let all = &mut self.options[fix];
+        if !all.contains(&candidate) {
+            all.insert(all.iter().position(|one| *one == after).map_or(all.len(), |at| at + 1), candidate);
+        }
+    }
+
     /// Gives a fix back the candidates that were unconfirmed.
     pub fn allow_unconfirmed(&mut self, fix: usize) {
         self.disqualified

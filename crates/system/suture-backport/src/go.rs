@@ -25,7 +25,7 @@ use suture_delta::report::Report;
 use suture_search::{Obstacle, Refusal, Search};
 use suture_text::page::counted;
 
-use self::candidate::{Candidate, Choice, Compared, Method};
+use self::candidate::{Candidate, Choice, Compared, FEW_DECLARATIONS, Method};
 use self::merge::Merger;
 use self::reference::Reference;
 use self::testing::Suites;
@@ -68,6 +68,8 @@ struct Fix {
     tests: Vec<Test>,
     draft: Option<Take>,
     lacks_source: bool,
+    /// Whether one of its candidates has been completed.
+    is_completed: bool,
 }
 
 /// Each change of the standard library recompiles all packages. A partial twin avoids that for most trials.
@@ -99,7 +101,14 @@ impl<'a> GoFixes<'a> {
             }
             if fix.is_folded && trees.never_uses(&fix.functions) {
                 let (reference, settled) = (Err(String::new()), Some(FixState::Unused));
-                known.push(Fix { settled, reference, tests: Vec::new(), draft: None, lacks_source: false });
+                known.push(Fix {
+                    settled,
+                    reference,
+                    tests: Vec::new(),
+                    draft: None,
+                    lacks_source: false,
+                    is_completed: false,
+                });
                 options.push(Vec::new());
                 continue;
             }
@@ -120,6 +129,7 @@ impl<'a> GoFixes<'a> {
                 tests,
                 draft: drafts.filter(|take| !take.files.is_empty()).min_by_key(|take| take.files.len()),
                 lacks_source,
+                is_completed: false,
             });
             options.push(candidates.unwrap_or_default());
         }
@@ -316,6 +326,29 @@ impl Ports for GoFixes<'_> {
             [alone.as_ref().unwrap_or(&together), &together],
         );
         Ok(doubt.unwrap_or_else(|error| Some(Doubt::unknown(&error))))
+    }
+
+    fn complete(&mut self, fix: usize, change: usize, trial: &BTreeSet<usize>) -> Result<(), BuildError> {
+        let Self { trees, merger, compared, candidates, search, .. } = self;
+        let (candidate, Fix { reference, is_completed, .. }) = (&candidates[change], &mut self.fixes[fix]);
+        let (Ok(reference), false, Method::Backport) = (reference, *is_completed, candidate.method) else {
+            return Ok(());
+        };
+        let together = merger.edited(&chosen(candidates, trial))?;
+        let alone = merger.edited(&[candidate]);
+        let lacking =
+            reference.lacking(trees, &candidate.version, [alone.as_ref().unwrap_or(&together), &together])?;
+        if (1..=FEW_DECLARATIONS).contains(&lacking.values().flatten().count()) {
+            let completed = candidate.with(trees, compared, reference, &lacking)?;
+            let number = candidates.iter().position(|known| *known == completed).unwrap_or(candidates.len());
+            if let Some(why) = layout::obstacle(&completed, trees, self.order.running.unwrap_or_default()) {
+                search.reject(number, Obstacle::Comparison.because(why));
+            }
+            candidates.extend((number == candidates.len()).then_some(completed));
+            search.offer(fix, change, number);
+            *is_completed = true;
+        }
+        Ok(())
     }
 
     fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>) -> BTreeMap<String, Vec<String>> {

@@ -155,8 +155,7 @@ impl Check<'_> {
             let doubt = self.ports.doubt(fix, change, self.trial)?;
             match doubt {
                 Some(doubt) if !(is_taken || doubt.is_testable && self.may_have_evidence(fix)?) => {
-                    tracing::debug!(fix, change, doubt.why);
-                    self.ports.search().disqualify(fix, change, unconfirmed(&doubt));
+                    self.disqualify(fix, change, unconfirmed(&doubt));
                     holds = false;
                 }
                 None if !is_final => {}
@@ -182,17 +181,28 @@ impl Check<'_> {
                 refusal => refusal,
             };
             if let Some(refusal) = refusal {
-                tracing::debug!(fix, change, ?refusal);
-                self.ports.search().disqualify(fix, change, refusal);
+                self.disqualify(fix, change, refusal);
                 holds = false;
             }
         }
         Ok(holds)
     }
 
-    /// A test that the running version passes can confirm no port, so one run of it spares those with each candidate.
+    fn disqualify(&mut self, fix: usize, change: usize, refusal: Refusal) {
+        // Without a completed change, the other candidates are still left.
+        let completion = self.ports.complete(fix, change, self.trial);
+        tracing::debug!(fix, change, ?refusal, ?completion);
+        self.ports.search().disqualify(fix, change, refusal);
+    }
+
+    /// A test that passes without the fix can confirm no port, so one run of it spares those with each candidate.
     fn may_have_evidence(&mut self, fix: usize) -> Result<bool, BuildError> {
-        let tests = self.tests(fix, false);
+        let mut tests = self.tests(fix, false);
+        for ((idle, source), outcome) in &self.judge.outcomes {
+            if matches!(source, Source::TrialWithout(_, own) if *own == fix) && *outcome == Ok(Passed) {
+                tests.retain(|test| test != idle);
+            }
+        }
         Ok(!tests.is_empty()
             && (!self.ports.prepare(self.trial, self.on_step)?
                 || self.having(&Passed, tests.clone(), &Source::Trial(Set::new()))?.len() < tests.len()))

@@ -115,6 +115,10 @@ pub trait Ports {
         change: usize,
         trial: &BTreeSet<usize>,
     ) -> Result<Option<Doubt>, BuildError>;
+    /// Offers the search an unconfirmed change together with what it lacks in a trial, if that is little.
+    fn complete(&mut self, _fix: usize, _change: usize, _trial: &BTreeSet<usize>) -> Result<(), BuildError> {
+        Ok(())
+    }
     /// The patched functions of a fix, and their callees, in which the newest release differs from the fixed one and the trial.
     fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>) -> BTreeMap<String, Vec<String>>;
     /// The tests for a fix, the most relevant first.

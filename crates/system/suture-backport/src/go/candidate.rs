@@ -16,7 +16,7 @@ use suture_advisory::incoming::{FixLink, FixLocation};
 use suture_advisory::recipe::{Releases, Take};
 use suture_text::page::listed;
 
-pub(super) use self::choice::Choice;
+pub(super) use self::choice::{Choice, FEW_DECLARATIONS};
 use super::trees::{Module, ModulePath, Trees, Versions, import, is_built};
 use super::{merge, source};
 use crate::commits::Repositories;

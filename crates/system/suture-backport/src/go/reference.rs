@@ -30,7 +30,9 @@ pub(super) struct Reference {
     pub(super) hint: Names,
     /// The vulnerable functions, and what its commits change.
     pub(super) roots: Keys,
-    /// The changes of the fixing release that are this fix, as far as that is known.
+    /// All changes of the fixing release.
+    changes: Keys,
+    /// Those that are this fix, as far as that is known.
     pub(super) own: Keys,
     /// Whether `own` is no more than that.
     pub(super) is_located: bool,
@@ -64,6 +66,10 @@ pub(super) fn filtered(all: &Keys, is_kept: impl Fn(&ModulePath, &Key) -> bool) 
         (owner.clone(), keys.iter().filter(|key| is_kept(owner, key)).cloned().collect::<BTreeSet<_>>())
     };
     all.iter().map(kept).filter(|(_, keys)| !keys.is_empty()).collect()
+}
+
+fn has(keys: &Keys, owner: &ModulePath, key: &Key) -> bool {
+    keys.get(owner).is_some_and(|keys| keys.contains(key))
 }
 
 fn is_named(fix: &FixLocation, (module, directory): &ModulePath, key: &Key) -> bool {
@@ -112,6 +118,7 @@ impl Reference {
             fixed,
             hint: hint.clone(),
             roots: Keys::new(),
+            changes: Keys::new(),
             own: Keys::new(),
             is_located: false,
             reaches: BTreeMap::new(),
@@ -150,9 +157,6 @@ impl Reference {
         }
         let hinted =
             filtered(&changes, |owner, key| hint.get(owner).is_some_and(|names| names.contains(&key.name)));
-        let has = |keys: &Keys, owner: &ModulePath, key: &Key| {
-            keys.get(owner).is_some_and(|keys| keys.contains(key))
-        };
         let named = filtered(&everything, |owner, key| is_named(fix, owner, key));
         let reach = self.reach(trees, named.clone(), &self.fixed)?;
         let reached = filtered(&changes, |owner, key| has(&reach.keys, owner, key));
@@ -217,6 +221,7 @@ impl Reference {
         self.roots = filtered(&everything, |owner, key| {
             reached.is_empty() || has(&named, owner, key) || has(&hinted, owner, key) || sets(owner, key)
         });
+        self.changes = changes;
         Ok(())
     }
 
@@ -251,10 +256,45 @@ impl Reference {
 
     fn reach_of_roots(&mut self, trees: &mut Trees<'_>, version: &Version) -> Result<Rc<Reach>, BuildError> {
         if !self.reaches.contains_key(version) {
-            let reach = self.reach(trees, self.roots.clone(), version)?;
+            let mut reach = self.reach(trees, self.roots.clone(), version)?;
+            let running = number(&self.module, &trees.running(&self.module)?)?;
+            if self.module == STANDARD && self.is_located && running.minor != self.fixed.minor {
+                reach.keys = self.around_own(trees, &reach.keys, version)?;
+            }
             self.reaches.insert(version.clone(), Rc::new(reach));
         }
         Ok(Rc::clone(&self.reaches[version]))
+    }
+
+    /// Those of the `reached` declarations that the fixing release changes, that the fix's own reach, or that lead to those.
+    ///
+    /// A fix of Go is one commit, and its advisory adds all exported callers of the changed functions. What else those callers
+    /// reach is no part of the vulnerability, and differs between all lines of Go.
+    fn around_own(
+        &self,
+        trees: &mut Trees<'_>,
+        reached: &Keys,
+        version: &Version,
+    ) -> Result<Keys, BuildError> {
+        let below = self.reach(trees, self.own.clone(), version)?.keys;
+        let mut items = Vec::new();
+        for (owner, keys) in reached {
+            let package = trees.code(owner, &self.at(Some(version)))?;
+            items.extend(
+                keys.iter().flat_map(|key| package.get(key)).filter(|item| item.kind != Kind::Type).cloned(),
+            );
+        }
+        let (mut above, mut next) =
+            (BTreeSet::new(), self.own.values().flatten().cloned().collect::<BTreeSet<_>>());
+        while !next.is_empty() {
+            let names: BTreeSet<_> = next.iter().map(|key| key.name.clone()).collect();
+            above.append(&mut next);
+            let callers = items.extract_if(.., |item| item.words().any(|word| names.contains(word)));
+            next = callers.map(|item| item.key.clone()).collect();
+        }
+        Ok(filtered(reached, |owner, key| {
+            above.contains(key) || has(&below, owner, key) || has(&self.changes, owner, key)
+        }))
     }
 
     /// The reached declarations that none of the `ports` has as one of the `releases` does.
@@ -283,18 +323,27 @@ impl Reference {
         Ok(all)
     }
 
-    /// Compares a port from this `version`, by itself and in its trial, where other fixes may complete it or edit it further.
+    /// What differs in a port from this `version`, both by itself and in its trial, where other fixes may complete it or edit it further.
+    pub(super) fn lacking(
+        &mut self,
+        trees: &mut Trees<'_>,
+        version: &Version,
+        ports: [&Edited; 2],
+    ) -> Result<Keys, BuildError> {
+        let reach = self.reach_of_roots(trees, version)?;
+        self.differing(trees, &reach, &ports, &[version, &self.fixed])
+    }
+
+    /// The same for the judge.
     pub(super) fn doubt(
         &mut self,
         trees: &mut Trees<'_>,
         version: &Version,
         ports: [&Edited; 2],
     ) -> Result<Option<Doubt>, BuildError> {
-        let reach = self.reach_of_roots(trees, version)?;
-        let differing = self.differing(trees, &reach, &ports, &[version, &self.fixed])?;
-        let is_own = |owner: &ModulePath, key: &Key| self.own.get(owner).is_some_and(|own| own.contains(key));
+        let (reach, differing) = (self.reach_of_roots(trees, version)?, self.lacking(trees, version, ports)?);
         let mut names = [true, false]
-            .map(|wanted| shown(&filtered(&differing, |owner, key| is_own(owner, key) == wanted)))
+            .map(|wanted| shown(&filtered(&differing, |owner, key| has(&self.own, owner, key) == wanted)))
             .concat();
         names.extend(reach.is_partial.then(|| "go.mod".to_owned()));
         Ok(Doubt::about(&spelt(&self.module, &self.fixed), &names, self.is_located))

@@ -286,8 +286,8 @@ impl Suite {
                 for place in index.get(word).into_iter().flatten() {
                     let part = self.part(*place);
                     match self.broken.get(place) {
-                        // If the test calls it, the next attempt shows that.
-                        Some(_) if matches!(part.kind, Kind::Method(..)) => {}
+                        // If the test uses it, the next attempt shows that.
+                        Some(_) if matches!(part.kind, Kind::Method(..)) || part.kind.names().len() > 1 => {}
                         Some(why) => drop(dropped.entry(test.clone()).or_insert_with(|| why.clone())),
                         None if needed.insert(*place) => {
                             pending.extend(part.words.iter().map(String::as_str));

@@ -14,7 +14,7 @@ use suture_builder::changes::TestFile;
 use suture_builder::go::modules::STANDARD;
 
 /// A port with this many further declarations most likely goes live, and it needs no test.
-const FEW_DECLARATIONS: usize = 12;
+pub(in super::super) const FEW_DECLARATIONS: usize = 12;
 /// With more declarations, a part has little chance of compiling in another line of Go, or of faring better than the whole.
 const STANDARD_PART_MAX: usize = 60;
 const PART_MAX: usize = 200;

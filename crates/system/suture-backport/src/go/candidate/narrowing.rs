@@ -11,7 +11,7 @@ use super::super::trees::{Edited, Trees};
 use super::super::{blame, source};
 use super::sharing::added_fields;
 use super::standard::{changed, is_called, outlines, texts};
-use super::{Candidate, FileChange, Method};
+use super::{Candidate, Compared, FileChange, Method};
 use suture_builder::BuildError;
 use suture_builder::go::files::is_go;
 
@@ -85,6 +85,27 @@ impl Candidate {
         }
         // A copy of the whole would only cost another trial.
         Ok(Some(if part.names() == changes && self.method == Method::Backport { self.clone() } else { part }))
+    }
+
+    /// The same with these further declarations of its release.
+    pub(in super::super) fn with(
+        &self,
+        trees: &mut Trees<'_>,
+        compared: &mut Compared,
+        reference: &Reference,
+        lacking: &Keys,
+    ) -> Result<Self, BuildError> {
+        let mut more =
+            Self::between(trees, compared, &self.module, None, &self.version, &reference.packages)?;
+        more.files.retain(|file| lacking.contains_key(&file.owner) && is_go(&file.path));
+        more.packages.retain(|owner, _| lacking.contains_key(owner));
+        for (owner, keys) in lacking {
+            more.keep(owner, &keys.iter().map(|key| key.name.clone()).collect());
+        }
+        let mut all = self.clone();
+        all.files.extend(more.files);
+        all.packages.extend(more.packages);
+        Ok(all)
     }
 
     /// This upgrade without the exported methods that its old types have gained before the `last` release, which has
