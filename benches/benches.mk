@@ -1,5 +1,5 @@
 # The measurements. `make bench NAME=fleet` makes `bench-fleet`, and the first one is the default.
-BENCHES := bench-figures bench-fleet bench-kubernetes bench-groups bench-chain releases packages updates go-fixes jvm-fixes
+BENCHES := bench-figures bench-fleet bench-kubernetes bench-groups bench-chain releases advisories packages updates go-fixes jvm-fixes
 .PHONY: $(BENCHES)
 
 bench-figures: setup ## the figures that the documents quote (about forty minutes; the first time twenty more, for builds)
@@ -45,6 +45,9 @@ bench-chain: setup ## seven validators under load, patched live and by rolling r
 
 releases: ## counts what `suture fix` closes in released daemons (two hours; needs root); ONLY="etcd kafka"
 	@programs=$$(PROFILE=release scripts/build suture); benches/releases $$programs/suture $(CACHE)/releases $(ONLY)
+
+advisories: ## runs `suture fix` on 40 drawn Go advisories, and attacks each service (half an hour; needs root); DATABASE=all.zip ONLY="GO-2024-3344"
+	@programs=$$(scripts/build suture); benches/advisories/run $$programs/suture $(ONLY)
 
 packages: ## tries twenty daemons of the distribution: can they be patched as shipped, does their last security fix go live (hours)
 	$(CARGO) build --quiet --release --package suture --package suture-bench

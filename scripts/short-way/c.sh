@@ -28,7 +28,7 @@ container() {
 library() {
   boot behind
   types root@behind 'apt-get -qq install --allow-downgrades libevent-2.1-7=2.1.12-stable-8 > /dev/null && systemctl restart memcached' 0
-  types ann@behind 'sudo suture fix memcached --yes --probation 2s' 3 'patched CVE-2026-63379' 'stays open CVE-2026-63388'
+  types ann@behind 'sudo suture fix memcached --yes --probation 2s' 3 'patched CVE-2026-63379' 'open CVE-2026-63388'
   types ann@behind 'sudo suture ps --name memcached' 0 'on in libevent' 'on in memcached'
   has_fix behind 1 || fail 'the daemon lacks the fix'
   machines stop

@@ -1,7 +1,7 @@
-//! Lists the shipped recipes, which become a part of the program.
+//! Lists the shipped recipes and probes, which become a part of the program.
 
 use std::fmt::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -19,5 +19,18 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for file in files {
         writeln!(list, "{:?},", fs::read_to_string(file)?)?;
     }
-    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("recipes.rs"), format!("&[{list}]"))?)
+    let out = PathBuf::from(env::var("OUT_DIR")?);
+    fs::write(out.join("recipes.rs"), format!("&[{list}]"))?;
+
+    let (top, mut packages, mut list) =
+        (Path::new(RECIPES).join("go/tests"), vec![PathBuf::new()], String::new());
+    while let Some(package) = packages.pop() {
+        let names =
+            fs::read_dir(top.join(&package)).into_iter().flatten().flatten().map(|entry| entry.file_name());
+        packages.extend(names.map(|name| package.join(name)).collect::<std::collections::BTreeSet<_>>());
+        if let Ok(source) = fs::read_to_string(top.join(&package).join("probes_test.go")) {
+            writeln!(list, "{:?},", (package.to_string_lossy(), source))?;
+        }
+    }
+    Ok(fs::write(out.join("probes.rs"), format!("&[{list}]"))?)
 }

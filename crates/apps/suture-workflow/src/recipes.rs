@@ -1,10 +1,11 @@
-//! Finds the recipes that Suture ships, and those of the user.
+//! Finds the recipes and probes that Suture ships, and the user's recipes.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use suture_advisory::incoming::Probe;
 use suture_advisory::recipe::{BYTES_MAX, Recipe};
 use suture_fleet_api::software::Gap;
 use suture_host::comparison::Choices;
@@ -19,6 +20,15 @@ pub(crate) const REHEARSAL: &str = "rehearsal.toml";
 /// The user's directory, below that of the sources.
 pub(crate) const FOLDER: &str = "recipes";
 const SHIPPED: &[&str] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
+/// The tests for each package of Go's standard library.
+const PROBES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/probes.rs"));
+
+/// The probe for a vulnerability of Go's standard library.
+pub(crate) fn probe(id: &str) -> Option<Probe> {
+    let name = format!("Test{}", id.replace('-', "_"));
+    let (package, source) = PROBES.iter().find(|(_, source)| source.contains(&format!("\nfunc {name}(")))?;
+    Some(Probe { package: (*package).to_owned(), name, source: (*source).to_owned() })
+}
 
 /// The shipped recipes and then the user's, with the files that can't be used.
 pub(crate) fn all(sources: &Sources) -> (Vec<Recipe>, Vec<Gap>) {

@@ -15,7 +15,7 @@ use suture_case::severity::{Severity, VectorV3, VectorV4};
 
 pub use header::Header;
 pub use link::{FixLink, Review};
-pub use location::FixLocation;
+pub use location::{FixLocation, Probe};
 pub use order::compare;
 pub use osv::{Import, Package, Standing};
 

@@ -381,6 +381,7 @@ impl<'a> History<'a> {
         });
         FixLocation {
             is_probed: false,
+            probe: None,
             takes_unconfirmed: false,
             commits,
             recipe: self.advisories.recipe(id, from).filter(|recipe| recipe.not_affected.is_none()).cloned(),

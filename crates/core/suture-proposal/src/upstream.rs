@@ -36,7 +36,7 @@ pub enum Confirmation {
     SameCode,
     /// This test of upstream fails without the port, and passes with it.
     Test(String),
-    /// Its shipped recipe has a probe that fails without the port, and passes with it.
+    /// Suture ships a probe that fails without the port, and passes with it.
     Probe,
     /// Nothing does. The text names what differs from the fixed release.
     Unconfirmed(String),
@@ -81,9 +81,7 @@ impl PortReview {
                     .to_owned()
             }
             Confirmation::Test(name) => format!("confirmed: upstream's {name} passes only with this fix"),
-            Confirmation::Probe => {
-                "confirmed: the probe of its shipped recipe passes only with it".to_owned()
-            }
+            Confirmation::Probe => "confirmed: a shipped probe passes only with this fix".to_owned(),
             Confirmation::Unconfirmed(why) => format!("UNCONFIRMED: {why}"),
         };
         let later = |(release, names): (&String, &Vec<String>)| {

@@ -32,7 +32,7 @@ use self::testing::Suites;
 use self::trees::Trees;
 use crate::blame::{Complaint, Match, Place, failures};
 use crate::commits::Repositories;
-use crate::judge::{Doubt, Source, Test};
+use crate::judge::{Doubt, Role, Source, Test};
 use crate::{FixState, Ports, Trial, reason};
 use suture_builder::BuildError;
 use suture_builder::ModuleFix;
@@ -66,6 +66,7 @@ struct Fix {
     /// The error says why it can't be compared with its release.
     reference: Result<Reference, String>,
     tests: Vec<Test>,
+    probe: Option<Test>,
     draft: Option<Take>,
     lacks_source: bool,
     /// Whether one of its candidates has been completed.
@@ -105,6 +106,7 @@ impl<'a> GoFixes<'a> {
                     settled,
                     reference,
                     tests: Vec::new(),
+                    probe: None,
                     draft: None,
                     lacks_source: false,
                     is_completed: false,
@@ -120,6 +122,7 @@ impl<'a> GoFixes<'a> {
                 .flat_map(|reference| suites.find(&mut trees, reference, fix, &tests))
                 .flatten()
                 .collect();
+            let probe = fix.probe.as_ref().and_then(|probe| suites.of_probe(&mut trees, probe).ok());
             let drafts =
                 candidates.iter().flatten().filter_map(|one| one.draft(&trees.running(&one.module).ok()?));
             tracing::debug!(fix = known.len(), fix.version, ?fix.packages, own = ?reference.as_ref().map(|found| reference::shown(&found.own)));
@@ -127,6 +130,7 @@ impl<'a> GoFixes<'a> {
                 settled: candidates.as_ref().err().cloned().map(FixState::Refused),
                 reference: reference.map_err(|error| error.to_string()),
                 tests,
+                probe,
                 draft: drafts.filter(|take| !take.files.is_empty()).min_by_key(|take| take.files.len()),
                 lacks_source,
                 is_completed: false,
@@ -369,9 +373,14 @@ impl Ports for GoFixes<'_> {
         &self.fixes[fix].tests
     }
 
+    fn probe(&self, fix: usize) -> Option<&Test> {
+        self.fixes[fix].probe.as_ref()
+    }
+
     fn affects(&self, change: usize, test: &Test) -> bool {
         let (candidate, owner) = (&self.candidates[change], self.suites.owner(test));
-        candidate.packages.contains_key(owner) || owner.0 != STANDARD && candidate.module == owner.0
+        candidate.packages.contains_key(owner)
+            || (owner.0 != STANDARD || test.role == Role::Probe) && candidate.module == owner.0
     }
 
     fn prepare(

@@ -1,7 +1,7 @@
 //! Lets the fixed release judge each port, whether it comes from a link, a release or a recipe.
 //!
 //! A port is *confirmed* if the code that the vulnerable functions reach equals that of the fixed release, or if a test
-//! passes with it and fails once this fix alone is taken out. Any other port goes live only if the user has taken it.
+//! or a shipped probe passes with it, and fails without this fix. Any other port goes live only if the user has taken it.
 //! A port is refused if it fails a test that the running version passes, or one that the release passes only with the fix.
 //!
 //! Ports that depend on a test are tested before their trial, because a build of the whole program costs more.
@@ -44,6 +44,8 @@ pub(crate) enum Role {
     Superseded,
     /// It comes from the newest release, and can only show a regression.
     Later,
+    /// Suture ships it for this vulnerability alone.
+    Probe,
 }
 
 /// The code on which tests run.
@@ -94,6 +96,8 @@ pub struct Judge {
     taken: Set,
     /// The tests that have shown a regression. No other change may break them either.
     watched: BTreeSet<Test>,
+    /// The probes that tell nothing in this line of Go.
+    useless: BTreeSet<Test>,
     /// An error says why nothing could run, which the next trial may change.
     outcomes: BTreeMap<(Test, Source), Result<TestOutcome, String>>,
 }
@@ -145,7 +149,7 @@ impl Check<'_> {
     fn run(mut self, is_final: bool) -> Result<bool, BuildError> {
         self.judge.findings.clear();
         self.judge.outcomes.retain(|_, outcome| outcome.is_ok());
-        let (mut open, mut holds) = (Vec::new(), true);
+        let (mut open, mut probed, mut holds) = (Vec::new(), Vec::new(), true);
         for (fix, change) in self.ports.search().choices(self.trial) {
             // Whoever installs a recipe takes its port.
             let is_taken = self.judge.taken.contains(&fix) || self.ports.locations()[fix].recipe.is_some();
@@ -153,6 +157,10 @@ impl Check<'_> {
                 continue;
             }
             let doubt = self.ports.doubt(fix, change, self.trial)?;
+            if let Some(probe) = self.probe(fix).filter(|_| doubt.is_some()) {
+                probed.push((fix, change, probe));
+                continue;
+            }
             match doubt {
                 Some(doubt) if !(is_taken || doubt.is_testable && self.may_have_evidence(fix)?) => {
                     self.disqualify(fix, change, unconfirmed(&doubt));
@@ -162,10 +170,17 @@ impl Check<'_> {
                 doubt => open.push((fix, change, doubt, is_taken)),
             }
         }
-        if !holds || open.is_empty() || !self.ports.prepare(self.trial, self.on_step)? && !is_final {
+        // Most ports pass their probes, so those run once, at the end.
+        probed.retain(|_| is_final);
+        let is_idle = open.is_empty() && probed.is_empty();
+        if !holds || is_idle || !self.ports.prepare(self.trial, self.on_step)? && !is_final {
             return Ok(holds);
         }
-        let mut tests: BTreeSet<_> = open.iter().flat_map(|(fix, ..)| self.tests(*fix, is_final)).collect();
+        if !self.pass_probes(&probed)? {
+            return Ok(false);
+        }
+        let fixes = open.iter().map(|(fix, ..)| *fix).chain(probed.iter().map(|(fix, ..)| *fix));
+        let mut tests: BTreeSet<_> = fixes.flat_map(|fix| self.tests(fix, is_final)).collect();
         tests.extend(self.judge.watched.clone());
         if self.refuse_regressions(Vec::from_iter(tests))? {
             return Ok(false);
@@ -183,6 +198,31 @@ impl Check<'_> {
             if let Some(refusal) = refusal {
                 self.disqualify(fix, change, refusal);
                 holds = false;
+            }
+        }
+        Ok(holds)
+    }
+
+    /// The probe of a fix, unless it has failed to give a result.
+    fn probe(&self, fix: usize) -> Option<Test> {
+        self.ports.probe(fix).filter(|probe| !self.judge.useless.contains(probe)).cloned()
+    }
+
+    /// Takes each fix with its change and its probe. Returns whether all are confirmed.
+    fn pass_probes(&mut self, probed: &[(usize, usize, Test)]) -> Result<bool, BuildError> {
+        let tests: Vec<_> = probed.iter().map(|(.., probe)| probe.clone()).collect();
+        let before = self.outcomes(&tests, &Source::Trial(Set::new()))?;
+        let after = self.outcomes(&tests, &Source::Trial(self.trial.clone()))?;
+        let mut holds = true;
+        for ((fix, change, probe), outcomes) in probed.iter().zip(before.iter().zip(&after)) {
+            holds &= outcomes == (&Failed, &Passed);
+            match outcomes {
+                (Failed, Passed) => drop(self.judge.findings.insert(*fix, (Confirmation::Probe, Vec::new()))),
+                (_, Failed) => {
+                    let why = format!("the port fails the shipped probe {}", probe.title());
+                    self.disqualify(*fix, *change, Obstacle::Test.because(why));
+                }
+                _ => drop(self.judge.useless.insert(probe.clone())),
             }
         }
         Ok(holds)
@@ -341,7 +381,8 @@ impl Check<'_> {
             tests.iter().filter(|test| !self.judge.outcomes.contains_key(&self.key(test, source))).collect();
         pending.sort();
         for suite in pending.chunk_by(|one, other| one.suite == other.suite) {
-            (self.on_step)(&clean(&format!("running upstream's tests of {}", suite[0].package)));
+            let kind = if suite[0].role == Role::Probe { "the probes" } else { "upstream's tests" };
+            (self.on_step)(&clean(&format!("running {kind} of {}", suite[0].package)));
             let result = match self.ports.run_tests(suite, source, Instant::now() + SUITE_TIME) {
                 Err(error @ BuildError::Interrupted { .. }) => return Err(error),
                 result => result.map_err(|error| error.to_string()),

@@ -123,6 +123,10 @@ pub trait Ports {
     fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>) -> BTreeMap<String, Vec<String>>;
     /// The tests for a fix, the most relevant first.
     fn tests(&self, fix: usize) -> &[Test];
+    /// The test that Suture ships for a fix.
+    fn probe(&self, _fix: usize) -> Option<&Test> {
+        None
+    }
     /// Whether a change may alter the result of a test.
     fn affects(&self, _change: usize, _test: &Test) -> bool {
         true

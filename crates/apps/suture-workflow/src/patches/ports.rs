@@ -27,7 +27,8 @@ impl Maker<'_> {
             } else {
                 let fix = step.fixes.get(id).cloned().unwrap_or_default();
                 let is_probed = fix.recipe.as_ref().is_some_and(recipes::is_shipped);
-                fixes.push((step.from.name.clone(), FixLocation { is_probed, ..fix }));
+                let probe = recipes::probe(id).filter(|_| step.from.name == "stdlib" && !is_probed);
+                fixes.push((step.from.name.clone(), FixLocation { is_probed, probe, ..fix }));
                 tried.push((step, id));
             }
         }

@@ -43,9 +43,23 @@ pub struct FixLocation {
     /// Whether that recipe has passed its probe before it was shipped. Upstream's tests, which may take minutes, are then skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_probed: bool,
+    /// A test that Suture ships for this vulnerability of Go's standard library.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probe: Option<Probe>,
     /// Whether the user takes a port that can't be confirmed, if there is no other.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_unconfirmed: bool,
+}
+
+/// A Go test that fails while a vulnerability is open. It uses only the public interface, so it compiles in each line of Go.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Probe {
+    /// The import path of the package that it tests.
+    pub package: String,
+    /// The name of its function.
+    pub name: String,
+    /// The text of its file.
+    pub source: String,
 }
 
 impl FixLocation {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use suture_advisory::incoming::FixLocation;
+use suture_advisory::incoming::{FixLocation, Probe};
 
 use super::code::{self, Items, Key};
 use super::merge::declarations::with_imports;
@@ -171,6 +171,14 @@ impl Suites {
         Ok(all.into_iter().map(|(.., test)| test).filter(|test| seen.insert(test.clone())).collect())
     }
 
+    pub(super) fn of_probe(&mut self, trees: &mut Trees<'_>, probe: &Probe) -> Result<Test, BuildError> {
+        let (directory, tree) = (PathBuf::from(&probe.package), trees.tree(STANDARD, &Versions::new())?);
+        let file =
+            TestFile::new((directory.join("probes_test.go"), [None, Some(probe.source.as_bytes().into())]));
+        let suite = self.number(Origin { owner: (STANDARD.to_owned(), directory), tree, added: vec![file] });
+        Ok(Test { suite, package: probe.package.clone(), name: probe.name.clone(), role: Role::Probe })
+    }
+
     pub(super) fn owner(&self, test: &Test) -> &ModulePath {
         &self.all[test.suite].owner
     }
@@ -189,7 +197,8 @@ impl Suites {
                 ported.as_deref().unwrap_or(text),
             );
         };
-        for (layer, tree) in [&running, tree].into_iter().enumerate() {
+        for (layer, tree) in [&running, tree].into_iter().enumerate().filter(|_| tests[0].role != Role::Probe)
+        {
             for path in listed(tree, directory) {
                 add(layer, &path, None, &String::from_utf8_lossy(&read(tree, &path).unwrap_or_default()));
             }

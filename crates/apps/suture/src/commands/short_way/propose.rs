@@ -107,7 +107,7 @@ fn text(needs: &Needs, look: &Look) -> String {
                 &format!("its rollout {} is {}", proposal.name, state.words()),
             ),
             (_, Readiness::Building) => {}
-            (_, Readiness::Failed(why)) => page.prose(INDENT, "stays open", Tone::Bad, why),
+            (_, Readiness::Failed(why)) => super::verdicts::line(&mut page, "open", Tone::Bad, why),
             (_, Readiness::Ready(_)) => {
                 page.line(&clean(&format!("  Next, a reviewer runs: suture approve {}", proposal.name)));
             }

@@ -11,7 +11,7 @@ use suture_workflow::fix::Reasons;
 use suture_workflow::scan::report::{Report, Row};
 
 pub(super) fn line(page: &mut Page, mark: &str, tone: Tone, text: &str) {
-    page.prose(INDENT, &format!("{mark:11}"), tone, text);
+    page.prose(INDENT, &format!("{mark:12}"), tone, text);
 }
 
 /// The name of a verdict, and its colour.
@@ -68,9 +68,9 @@ pub(super) fn update(
                 None => ("to build", Tone::Warn, row.and_then(|row| row.evidence_text())),
             },
             (_, Some(FixStatus::NotInProgram)) => {
-                ("not here", Tone::Faint, Some("the fix changes no code that runs".to_owned()))
+                ("not affected", Tone::Faint, Some("the fix changes no code that runs".to_owned()))
             }
-            (_, Some(FixStatus::Open(why))) => ("stays open", Tone::Bad, Some(why.clone())),
+            (_, Some(FixStatus::Open(why))) => ("open", Tone::Bad, Some(why.clone())),
         };
         let key = (state, row.and_then(|row| row.next.as_ref()));
         match groups.iter_mut().find(|(known, _)| *known == key) {
@@ -99,7 +99,7 @@ pub(super) fn restart(page: &mut Page, update: &Update, fates: &FixStatuses, clo
     for (status, ids) in groups {
         match status {
             FixStatus::Open(why) => {
-                line(page, "stays open", Tone::Bad, &format!("{}: {why}", listed(&ids, 12)));
+                line(page, "open", Tone::Bad, &format!("{}: {why}", listed(&ids, 12)));
             }
             _ => line(page, closes, Tone::Good, &listed(&ids, 12)),
         }

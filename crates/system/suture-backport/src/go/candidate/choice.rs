@@ -15,8 +15,7 @@ use suture_builder::go::modules::STANDARD;
 
 /// A port with this many further declarations most likely goes live, and it needs no test.
 pub(in super::super) const FEW_DECLARATIONS: usize = 12;
-/// With more declarations, a part has little chance of compiling in another line of Go, or of faring better than the whole.
-const STANDARD_PART_MAX: usize = 60;
+/// With more declarations, a part has little chance of faring better than the whole.
 const PART_MAX: usize = 200;
 
 type Found = Result<Option<Candidate>, BuildError>;
@@ -108,7 +107,6 @@ impl Lister<'_, '_> {
             }
             Err(error) => all.extend([upgrade, Err(error)]),
         }
-        all.push(self.repaired(&span.to, STANDARD_PART_MAX));
         all
     }
 
@@ -140,7 +138,7 @@ impl Lister<'_, '_> {
             all.push(Candidate::upgrade(self.trees, self.compared, module, &fix.version, &BTreeSet::new()));
         }
         // The newest release is no more than a help, so it may be missing.
-        all.extend((newest > fixed).then(|| self.repaired(newest, PART_MAX).or(Ok(None))));
+        all.extend((newest > fixed).then(|| self.repaired(newest).or(Ok(None))));
         all
     }
 
@@ -152,9 +150,9 @@ impl Lister<'_, '_> {
     }
 
     /// That part as a later release has it.
-    fn repaired(&mut self, version: &semver::Version, limit: usize) -> Found {
+    fn repaired(&mut self, version: &semver::Version) -> Found {
         let Reference { module, packages, .. } = self.reference;
         let whole = Candidate::between(self.trees, self.compared, module, None, version, packages)?;
-        self.part(Some(&Candidate { has_repairs: true, ..whole }), Names::new(), limit)
+        self.part(Some(&Candidate { has_repairs: true, ..whole }), Names::new(), PART_MAX)
     }
 }
