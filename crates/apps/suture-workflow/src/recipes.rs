@@ -123,6 +123,13 @@ fn parse(text: &str) -> Result<Recipe, String> {
 #[cfg(test)]
 mod tests {
     #[test]
+    fn a_probe_is_found_by_its_whole_id() {
+        let package = |id| super::probe(id).map(|probe| probe.package);
+        assert_eq!(package("CVE-2026-39825").as_deref(), Some("net/http/httputil"));
+        assert_eq!(package("CVE-2026-3982"), None);
+    }
+
+    #[test]
     fn each_shipped_recipe_is_labelled_and_has_a_probe() {
         assert!(super::SHIPPED.len() > 10);
         for text in super::SHIPPED {

@@ -319,6 +319,16 @@ impl Ports for GoFixes<'_> {
         let candidate = &self.candidates[change];
         let reference = match &mut self.fixes[fix].reference {
             Ok(_) if candidate.method == Method::Upgrade => return Ok(None),
+            // Each fix of Go is one commit, so nothing else matters if the program lacks all that this changes.
+            Ok(reference)
+                if reference.module == STANDARD
+                    && self
+                        .order
+                        .running
+                        .is_some_and(|program| candidate.is_absent_from(program, reference)) =>
+            {
+                return Ok(None);
+            }
             Ok(reference) => reference,
             Err(why) => return Ok(Some(Doubt::unknown(why))),
         };

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use suture_advisory::incoming::FixLocation;
 
+use super::super::code::Key;
 use super::super::outline::{Declaration, connected};
 use super::super::reach::Keys;
 use super::super::reference::{Names, Reference};
@@ -149,6 +150,17 @@ impl Candidate {
         !program.is_empty()
             && vulnerable.peek().is_some()
             && vulnerable.all(|(package, name)| !has_function(program, package, name))
+    }
+
+    /// Whether it has all of a fix's own declarations, and changes only functions that this program lacks.
+    pub(in super::super) fn is_absent_from(&self, program: &[u8], reference: &Reference) -> bool {
+        let names = self.names();
+        let has = |(owner, keys): (_, &BTreeSet<Key>)| {
+            names.get(owner).is_some_and(|names| keys.iter().all(|key| names.contains(&key.name)))
+        };
+        reference.is_located
+            && reference.own.iter().all(has)
+            && self.files.iter().all(|file| file.changes_only_absent(program))
     }
 
     fn named<'a>(&'a self, fix: &'a FixLocation) -> impl Iterator<Item = &'a FileChange> {
