@@ -6,7 +6,7 @@ use suture_fleet_api::proposal::plain;
 use suture_host::Failure;
 use suture_host::pipeline::{Outcome, Ported, Request};
 use suture_proposal::update::{FixStatus, Step};
-use suture_proposal::upstream::sentences;
+use suture_proposal::upstream::{PortReview, sentences};
 use suture_text::page::{clean, counted};
 
 use super::evidence::Evidence;
@@ -16,6 +16,14 @@ use crate::machine::{long_way, write};
 use crate::recipes;
 
 const DRAFTS: &str = "drafts";
+
+/// A refusal for the user of `fix` or `propose`. The options of `suture build` are then available only in a recipe.
+fn advised(id: &str, why: &str, is_unconfirmed: bool) -> String {
+    let parts =
+        why.split("; ").map(|part| if part.contains(" --") { "a recipe can decide that" } else { part });
+    let option = format!("`--unconfirmed {id}` tries that port all the same");
+    parts.chain(is_unconfirmed.then_some(&*option)).collect::<Vec<_>>().join("; ")
+}
 
 impl Maker<'_> {
     /// Makes one delta with all fixes of a Go program or a jar that can go live.
@@ -60,31 +68,20 @@ impl Maker<'_> {
                 // One vulnerability may have a fix in a module, and another in Go's copy of that.
                 known.retain(|function| unrelated.contains(function));
             }
-            match (&mut status, review) {
-                (FixStatus::Live, Some(review)) => {
-                    for sentence in review.sentences() {
-                        self.progress.detail(&clean(&format!("{id}: {sentence}")));
+            match (&mut status, step.recipe(id)) {
+                (FixStatus::Live, recipe) => {
+                    let ported = recipe
+                        .map(|recipe| format!("{id} is ported {}", recipe.statements().join(" It is ")));
+                    let findings =
+                        review.iter().flat_map(PortReview::sentences).map(|text| format!("{id}: {text}"));
+                    findings.chain(ported).for_each(|sentence| self.progress.detail(&clean(&sentence)));
+                    if let Some(review) = review {
+                        review.add_to(&mut evidence.ports, id);
                     }
-                    review.add_to(&mut evidence.ports, id);
                 }
-                (FixStatus::Open(why), review) if step.recipe(id).is_none() => {
-                    // Only a recipe can have the options of `suture build`.
-                    let advice =
-                        |part| if str::contains(part, " --") { "a recipe can decide that" } else { part };
-                    *why = why.split("; ").map(advice).collect::<Vec<_>>().join("; ");
-                    why.extend(
-                        review.map(|_| format!("; `--unconfirmed {id}` tries that port all the same")),
-                    );
-                }
-                _ => {}
-            }
-            match (&status, draft, step.recipe(id)) {
-                (FixStatus::Open(why), Some(take), None) => {
-                    drafts += usize::from(self.draft(step, id, take, why).is_ok());
-                }
-                (FixStatus::Live, _, Some(recipe)) => {
-                    self.progress
-                        .detail(&clean(&format!("{id} is ported {}", recipe.statements().join(" It is "))));
+                (FixStatus::Open(why), None) => {
+                    drafts += usize::from(draft.is_some_and(|take| self.draft(step, id, take, why).is_ok()));
+                    *why = advised(id, why, review.is_some());
                 }
                 _ => {}
             }

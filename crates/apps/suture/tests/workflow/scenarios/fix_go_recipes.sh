@@ -58,7 +58,7 @@ answers 'new old old'
 mkdir -p "$RECIPES"
 cp /var/cache/suture/drafts/cve-2099-0002* "$RECIPES/second.toml"
 exits 3 suture fix goserver --dry-run --json
-json '.unchecked | tostring | contains("it is a draft") and contains("resets")'
+json '.unchecked | tostring | contains("it is a draft") and contains("answer.kept")'
 sed -i '/^missing/d; s/""/"A test."/; s/source.go/&:14/; s/$/\r/' "$RECIPES/second.toml"
 recipe CVE-2099-0003 example.org/answer 1.0.0 << 'END'
 hook = "reload"

@@ -38,11 +38,17 @@ located() {
     advisory "$1" Go example.org/answer 0 "$2"
 }
 release v1.0.0 vulnerable '' '?'
+# `Text` also reaches the fix that stays open, so only tests can confirm the others.
+TESTS='package answer
+import "testing"
+func TestWord(t *testing.T) { if Main.word() != "fixed" { t.Fail() } }'
 release v1.0.1 fixed realm '?'
+TESTS+='
+func TestMark(t *testing.T) { if mark() != "!" { t.Fail() } }'
 release v1.0.2 fixed realm '!'
 located CVE-2099-0001 1.0.1 Gate.word
 located CVE-2099-0002 1.0.1 Gate.label
-go_daemon -trimpath
+TESTS='' go_daemon -trimpath
 cp -r modules/example.org/goserver@v1.0.0 checkout
 go mod edit -C checkout -module example.org/private
 go build -C checkout -mod=mod -trimpath -ldflags='-s -w' -o "$WORK/bin/goserver"
