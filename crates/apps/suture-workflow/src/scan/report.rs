@@ -108,8 +108,10 @@ impl Report {
                             && scan.names(id).any(|name| patch.fix.closes(service, judged.file, name))
                     });
                     let doubt = closing.clone().find_map(|patch| patch.fix.doubt);
-                    let mut doubted = closing.filter(|_| evidence == Some(PatchEvidence::Applied));
-                    let unconfirmed = doubted.find_map(|patch| patch.fix.record.as_ref()?.doubt(id));
+                    // A later bundle may have confirmed the same delta.
+                    let doubts = closing.map(|patch| patch.fix.record.as_ref()?.doubt(id));
+                    let unconfirmed =
+                        doubts.min().flatten().filter(|_| evidence == Some(PatchEvidence::Applied));
                     let stale = patches
                         .iter()
                         .filter(|patch| {

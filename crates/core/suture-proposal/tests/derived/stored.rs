@@ -53,6 +53,10 @@ fn a_second_build_must_confirm_deltas_source_and_claims() {
     )
     .unwrap();
     assert_eq!((opened.difference(&own), &opened.record.fates), (None, &record.fates));
+    let judged: Record = serde_json::from_slice(&stored("team/unconfirmed-proposal.json")).unwrap();
+    assert!(judged.doubt("CVE-2099-0001").unwrap().contains("differs") && !judged.is_unjudged());
+    let doubted = Made { ports: judged.ports, ..own.clone() };
+    assert!(opened.difference(&doubted).unwrap().contains("is unconfirmed here"));
     let root = Invitation::read(&String::from_utf8(stored("team/token")).unwrap()).unwrap().root;
     let page =
         suture_proposal::review::page(&opened, Digest::of(b""), b"", &TrustRoot::parse(&root).unwrap());
