@@ -50,6 +50,9 @@ pub struct PortReview {
     /// The patched functions and their callees that upstream has changed again, by the newest release of the line.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub later_changes: BTreeMap<String, Vec<String>>,
+    /// Why those are unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub later_unknown: Option<String>,
 }
 
 /// The tests of each ported fix, by the id of its vulnerability.
@@ -59,6 +62,13 @@ pub type UpstreamTests = BTreeMap<String, Vec<UpstreamTest>>;
 pub type PortReviews = BTreeMap<String, PortReview>;
 
 impl PortReview {
+    /// `later` has the newest release with its further changes, or why those are unknown.
+    pub fn new(confirmation: Confirmation, later: Result<(String, Vec<String>), String>) -> Self {
+        let later_unknown = later.clone().err();
+        let later_changes = later.into_iter().filter(|(_, names)| !names.is_empty()).collect();
+        Self { confirmation, later_changes, later_unknown }
+    }
+
     /// What differs from the fixed release, if nothing confirms the port.
     pub fn doubt(&self) -> Option<&str> {
         if let Confirmation::Unconfirmed(why) = &self.confirmation { Some(why) } else { None }
@@ -69,6 +79,7 @@ impl PortReview {
         if let Some(known) = all.remove(id) {
             self.confirmation = self.confirmation.max(known.confirmation);
             self.later_changes.extend(known.later_changes);
+            self.later_unknown = self.later_unknown.or(known.later_unknown);
         }
         all.insert(id.to_owned(), self);
     }
@@ -87,7 +98,9 @@ impl PortReview {
         let later = |(release, names): (&String, &Vec<String>)| {
             format!("upstream has changed {} again by {release}", listed(names, 8))
         };
-        [confirmation].into_iter().chain(self.later_changes.iter().map(later)).collect()
+        let unknown =
+            self.later_unknown.iter().map(|why| format!("upstream's later changes are unknown: {why:.300}"));
+        [confirmation].into_iter().chain(self.later_changes.iter().map(later)).chain(unknown).collect()
     }
 }
 

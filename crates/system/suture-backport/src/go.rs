@@ -15,7 +15,7 @@ mod source;
 mod testing;
 mod trees;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Instant;
 
@@ -365,18 +365,17 @@ impl Ports for GoFixes<'_> {
         Ok(())
     }
 
-    fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>) -> BTreeMap<String, Vec<String>> {
-        let Ok(reference) = &self.fixes[fix].reference else { return BTreeMap::new() };
-        let later = self
-            .merger
-            .edited(&chosen(&self.candidates, trial))
-            .and_then(|port| reference.later(&mut self.trees, &port));
-        let names =
-            later.map_or_else(|error| vec![format!("unknown ({error})")], |keys| reference::shown(&keys));
-        (!names.is_empty())
-            .then(|| (spelt(&reference.module, &reference.newest), names))
-            .into_iter()
-            .collect()
+    fn later_changes(
+        &mut self,
+        fix: usize,
+        trial: &BTreeSet<usize>,
+    ) -> Result<(String, Vec<String>), String> {
+        let reference = self.fixes[fix].reference.as_ref().map_err(Clone::clone)?;
+        let port = self.merger.edited(&chosen(&self.candidates, trial));
+        let keys = port
+            .and_then(|port| reference.later(&mut self.trees, &port))
+            .map_err(|error| error.to_string())?;
+        Ok((spelt(&reference.module, &reference.newest), reference::shown(&keys)))
     }
 
     fn tests(&self, fix: usize) -> &[Test] {

@@ -316,14 +316,17 @@ impl Ports for JarFixes {
         })
     }
 
-    fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>) -> BTreeMap<String, Vec<String>> {
+    fn later_changes(
+        &mut self,
+        fix: usize,
+        trial: &BTreeSet<usize>,
+    ) -> Result<(String, Vec<String>), String> {
         let change = self.search.choices(trial).remove(&fix);
         let port = change.and_then(|change| self.compiled.get(&self.candidates[change].changes)?.as_deref());
-        let Ok(reference) = &self.fixes[fix].reference else { return BTreeMap::new() };
-        let later = reference.later(&mut self.rebuilder.sources, &mut self.published, port);
-        let later = later
-            .unwrap_or_else(|error| ("the newest release".to_owned(), vec![format!("unknown ({error})")]));
-        Some(later).into_iter().filter(|(_, names)| !names.is_empty()).collect()
+        let reference = self.fixes[fix].reference.as_ref().map_err(|missing| missing.why.clone())?;
+        reference
+            .later(&mut self.rebuilder.sources, &mut self.published, port)
+            .map_err(|error| error.to_string())
     }
 
     fn tests(&self, fix: usize) -> &[Test] {

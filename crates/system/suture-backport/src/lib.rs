@@ -16,7 +16,7 @@ mod judge;
 mod port;
 mod text;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 use suture_advisory::incoming::FixLocation;
@@ -119,8 +119,9 @@ pub trait Ports {
     fn complete(&mut self, _fix: usize, _change: usize, _trial: &BTreeSet<usize>) -> Result<(), BuildError> {
         Ok(())
     }
-    /// The patched functions of a fix, and their callees, in which the newest release differs from the fixed one and the trial.
-    fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>) -> BTreeMap<String, Vec<String>>;
+    /// The newest release, and the patched functions of a fix and their callees in which it differs from the fixed one and the trial.
+    fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>)
+    -> Result<(String, Vec<String>), String>;
     /// The tests for a fix, the most relevant first.
     fn tests(&self, fix: usize) -> &[Test];
     /// The test that Suture ships for a fix.

@@ -88,8 +88,8 @@ impl Trials<'_> {
                 (FixState::Accepted(change), Some((confirmation, results)))
                     if effective.contains(&change) =>
                 {
-                    let later_changes = self.fixes.later_changes(fix, &accepted);
-                    (tests, review) = (results, Some(PortReview { confirmation, later_changes }));
+                    let later = self.fixes.later_changes(fix, &accepted);
+                    (tests, review) = (results, Some(PortReview::new(confirmation, later)));
                     FixStatus::Live
                 }
                 (FixState::Accepted(change), Some((Confirmation::SameCode | Confirmation::Test(_), _)))
@@ -115,7 +115,7 @@ impl Trials<'_> {
     fn unconfirmed(&mut self, fix: usize) -> Option<PortReview> {
         let refusals = self.fixes.search().result(fix).err()?;
         let why = refusals.iter().find(|refusal| refusal.obstacle == Obstacle::Unconfirmed)?.why.clone();
-        Some(PortReview { confirmation: Confirmation::Unconfirmed(why), later_changes: BTreeMap::new() })
+        Some(PortReview::new(Confirmation::Unconfirmed(why), Ok(Default::default())))
     }
 
     /// A fix that has no port without a wait is tried once more. Its old frames then stay wholly in old code.

@@ -37,7 +37,7 @@ go_daemon -trimpath
 release v1.0.1 a b c 'resets int;'
 release v1.0.2 A b c 'resets int;'
 about 1 first 1.0.2
-TESTS='package answer
+export TESTS='package answer
 import "testing"
 func TestSecond(t *testing.T) { if second() == "b" { t.Fail() } }'
 release v1.0.3 A B c 'resets int;'
