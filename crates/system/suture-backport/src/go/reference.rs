@@ -36,6 +36,8 @@ pub(super) struct Reference {
     pub(super) own: Keys,
     /// Whether `own` is no more than that.
     pub(super) is_located: bool,
+    /// Whether its advisory names functions.
+    has_functions: bool,
     /// What the roots reach in each release.
     reaches: BTreeMap<Version, Rc<Reach>>,
 }
@@ -121,6 +123,7 @@ impl Reference {
             changes: Keys::new(),
             own: Keys::new(),
             is_located: false,
+            has_functions: !fix.functions.is_empty(),
             reaches: BTreeMap::new(),
         };
         let siblings = all
@@ -277,6 +280,19 @@ impl Reference {
         version: &Version,
     ) -> Result<Keys, BuildError> {
         let below = self.reach(trees, self.own.clone(), version)?.keys;
+        let above = self.above_own(trees, reached, version)?;
+        Ok(filtered(reached, |owner, key| {
+            above.contains(key) || has(&below, owner, key) || has(&self.changes, owner, key)
+        }))
+    }
+
+    /// The fix's own declarations, and those of the `reached` ones that lead to them.
+    fn above_own(
+        &self,
+        trees: &mut Trees<'_>,
+        reached: &Keys,
+        version: &Version,
+    ) -> Result<BTreeSet<Key>, BuildError> {
         let mut items = Vec::new();
         for (owner, keys) in reached {
             let package = trees.code(owner, &self.at(Some(version)))?;
@@ -292,9 +308,7 @@ impl Reference {
             let callers = items.extract_if(.., |item| item.words().any(|word| names.contains(word)));
             next = callers.map(|item| item.key.clone()).collect();
         }
-        Ok(filtered(reached, |owner, key| {
-            above.contains(key) || has(&below, owner, key) || has(&self.changes, owner, key)
-        }))
+        Ok(above)
     }
 
     /// The reached declarations that none of the `ports` has as one of the `releases` does.
@@ -346,7 +360,11 @@ impl Reference {
             .map(|wanted| shown(&filtered(&differing, |owner, key| has(&self.own, owner, key) == wanted)))
             .concat();
         names.extend(reach.is_partial.then(|| "go.mod".to_owned()));
-        Ok(Doubt::about(&spelt(&self.module, &self.fixed), &names, self.is_located))
+        // Without named functions, nothing shows that a test takes each path to the fix.
+        let paths =
+            if self.has_functions { BTreeSet::new() } else { self.above_own(trees, &reach.keys, version)? };
+        let is_testable = self.is_located && differing.values().all(|keys| keys.is_disjoint(&paths));
+        Ok(Doubt::about(&spelt(&self.module, &self.fixed), &names, is_testable))
     }
 
     /// The fix's declarations, and those that they use, which the newest release has otherwise than the fixed one and the port.

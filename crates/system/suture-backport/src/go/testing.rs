@@ -133,6 +133,8 @@ impl Suites {
             .keys()
             .filter(|(module, directory)| fix.packages.contains(&import(module, directory)));
         let directories = named.chain(reference.own.keys()).map(|(_, directory)| directory.as_path());
+        // The tests of a fix in an internal package may be those of the module's interface.
+        let directories = directories.chain(fix.packages.is_empty().then_some(Path::new("")));
         let (mut all, mut seen) = (BTreeSet::new(), BTreeSet::new());
         for directory in
             directories.chain(given.iter().filter_map(|file| file.path.parent())).collect::<BTreeSet<_>>()
@@ -163,7 +165,7 @@ impl Suites {
                     if later.iter().any(|(.., other)| *other == name) { Role::Superseded } else { Role::Fix };
                 all.insert((rank, is_far, is_old, Test { suite, package: package.clone(), name, role }));
             }
-            later.retain(|(is_far, ..)| !is_far);
+            later.retain(|(is_far, ..)| !is_far || fix.functions.is_empty());
             let suite = self.number(Origin { owner, tree: newest.clone(), added: Vec::new() });
             let test = |name| Test { suite, package: package.clone(), name, role: Role::Later };
             all.extend(later.into_iter().map(|(is_far, is_old, name)| (1, is_far, is_old, test(name))));
