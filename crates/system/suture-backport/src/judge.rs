@@ -336,7 +336,7 @@ impl Check<'_> {
         }
         let (confirmation, refusal) = match (doubt, results.iter().find(|test| test.is_evidence())) {
             (None, _) => (Confirmation::SameCode, None),
-            _ if self.ports.locations()[fix].is_probed => (Confirmation::Probe, None),
+            _ if self.ports.locations()[fix].is_probed => (Confirmation::Recipe, None),
             (Some(doubt), Some(test)) if doubt.is_testable => (Confirmation::Test(test.name.clone()), None),
             (Some(doubt), _) => (Confirmation::Unconfirmed(doubt.why.clone()), Some(unconfirmed(&doubt))),
         };

@@ -26,7 +26,11 @@ impl Member<'_> {
         let mut all = BTreeMap::<_, BTreeSet<_>>::new();
         for update in updates.iter().filter(|update| update.steps().any(Step::is_ported)) {
             for proposal in standing(fleet).filter(|known| !known.builds.is_disjoint(&update.builds())) {
-                let Ok(Opened { record, .. }) = self.opened(&proposal.name) else { continue };
+                let opened = self.opened(&proposal.name).inspect_err(|failure| {
+                    let why = failure.in_one_line();
+                    self.progress.note(&format!("it is unknown whether {} is stale: {why}", proposal.name));
+                });
+                let Ok(Opened { record, .. }) = opened else { continue };
                 let (bundle, mut ids) =
                     (proposal.bundle().unwrap_or_default(), update.corrected_since(&record.update));
                 ids.retain(|id| record.fates.get(id) == Some(&FixStatus::Live));
