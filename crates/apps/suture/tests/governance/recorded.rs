@@ -272,7 +272,7 @@ fn embargoed_subjects_are_logged_by_digest_and_opaque_name() {
     log.done(&["dossier", "new", "kraken.delta", "--case", "kraken-hole", "-o", "kraken.toml"]);
     patch::dossier_with(&log.here, &["kraken.delta"], &["--case", "kraken-hole"]);
     log.done(&["bundle", "create", "kraken.delta", "--dossier", "dossier.toml", "-o", "kraken.bundle"]);
-    log.done(&["sign", "--as", "author", "--key", "ann", "--comment", "the kraken is dead", "kraken.bundle"]);
+    log.done(&["sign", "--as", "author", "--key", "ann", "--comment", "the kraken is harmless", "kraken.bundle"]);
     let bundle = log.digest("kraken.bundle");
 
     let init = "channel init channel --root-key ann --targets-key ann --patches-key bot --snapshot-key bot --timestamp-key bot";
@@ -319,7 +319,7 @@ fn embargoed_subjects_are_logged_by_digest_and_opaque_name() {
     );
     assert_eq!(subject(&revealed, "target"), &json!({"kind": "target", "digest": bundle}));
     let told = log.text();
-    for word in ["kraken", "Kraken", "2026-4711", "dead"] {
+    for word in ["kraken", "Kraken", "2026-4711", "harmless"] {
         assert!(!told.contains(word), "{word}");
     }
     // The case's embargo is ended in the case record.

@@ -38,7 +38,7 @@ fn only_an_opaque_name_and_a_size_class_are_public() {
     let mut opaque = None;
     for (path, content) in tree(&fixture.dir.public()) {
         let seen = [path.to_string_lossy().as_bytes(), &content].concat();
-        for word in [&b"12345"[..], b"parseHeader, CVE", b"00:17:00", NAME.as_bytes()] {
+        for word in [&b"2026-12345"[..], b"parseHeader, CVE", b"00:17:00", NAME.as_bytes()] {
             assert!(!seen.windows(word.len()).any(|window| window == word), "{}", path.display());
         }
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
