@@ -73,15 +73,23 @@ func main() {
 	if word != "serve" {
 		peer := must(net.Dial("tcp", address))
 		fmt.Fprintln(peer, word)
+		if boundaries[word] != nil {
+			os.Exit(readReport(peer))
+		}
 		if must(fmt.Fscan(peer, &passed)); !passed {
 			os.Exit(1)
 		}
 		return
 	}
+	startBoundaries()
 	for s, listener := start(), must(net.Listen("tcp", address)); ; {
 		peer := must(listener.Accept())
 		fmt.Fscan(peer, &word)
-		fmt.Fprintln(peer, s.passes(word))
+		if probe := boundaries[word]; probe != nil {
+			writeReport(peer, probe)
+		} else {
+			fmt.Fprintln(peer, s.passes(word))
+		}
 		peer.Close()
 	}
 }

@@ -112,6 +112,9 @@ func main() {
 	if word != "serve" {
 		peer := must(net.Dial("tcp", address))
 		fmt.Fprintln(peer, word)
+		if boundaries[word] != nil {
+			os.Exit(readReport(peer))
+		}
 		if must(fmt.Fscan(peer, &passed)); !passed {
 			os.Exit(1)
 		}
@@ -119,10 +122,15 @@ func main() {
 	}
 	startImpatient()
 	startSessions()
+	startBoundaries()
 	for c, listener := connect(), must(net.Listen("tcp", address)); ; {
 		peer := must(listener.Accept())
 		fmt.Fscan(peer, &word)
-		fmt.Fprintln(peer, passes(word, c))
+		if probe := boundaries[word]; probe != nil {
+			writeReport(peer, probe)
+		} else {
+			fmt.Fprintln(peer, passes(word, c))
+		}
 		peer.Close()
 	}
 }
