@@ -20,6 +20,8 @@ const TRANSIENT: [&str; 6] =
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Complaint {
     place: Place,
+    /// The other functions without whose changes it would not arise.
+    pub partners: Vec<String>,
     /// What it refuses.
     pub refusal: Refusal,
     /// Whether the network, the machine or its tools may be the cause.
@@ -54,15 +56,16 @@ impl Complaint {
 
     /// The same for another obstacle than the comparison.
     pub fn new(symbol: &str, refusal: Refusal) -> Self {
-        Self { place: Place::Symbol(symbol.to_owned()), refusal, may_be_transient: false }
+        Self::at(Place::Symbol(symbol.to_owned()), refusal, false)
+    }
+
+    fn at(place: Place, refusal: Refusal, may_be_transient: bool) -> Self {
+        Self { place, partners: Vec::new(), refusal, may_be_transient }
     }
 
     fn of_compiler(place: Place, why: String) -> Self {
-        Self {
-            place,
-            may_be_transient: TRANSIENT.iter().any(|sign| why.contains(sign)),
-            refusal: Obstacle::Build.because(why),
-        }
+        let may_be_transient = TRANSIENT.iter().any(|sign| why.contains(sign));
+        Self::at(place, Obstacle::Build.because(why), may_be_transient)
     }
 
     /// The refusals of a comparison.
@@ -105,11 +108,11 @@ impl Complaint {
             let why = error.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
             let is_required = matches!(error, BuildError::Go(GoError::Requirement { .. }));
             let place = if is_required { Place::Requirements } else { Place::Unknown };
-            found.push(Self {
+            found.push(Self::at(
                 place,
-                refusal: Obstacle::Build.because(format!("{why:.600}")),
-                may_be_transient: error.may_be_transient(),
-            });
+                Obstacle::Build.because(format!("{why:.600}")),
+                error.may_be_transient(),
+            ));
         }
         Ok(found)
     }
@@ -130,12 +133,12 @@ impl Complaint {
 }
 
 /// Failures with different suspects. A complaint that shares a suspect with a more exact one may only follow from that.
-/// `repeating` gives the candidates that change a symbol as a suspect does.
+/// `repeating` gives the candidates that change a symbol and its partners as a suspect does.
 pub(crate) fn failures(
     untried: &BTreeSet<usize>,
     complaints: &[Complaint],
     rate: &dyn Fn(usize, &Place) -> Match,
-    repeating: &impl Fn((usize, &str)) -> BTreeSet<usize>,
+    repeating: &impl Fn(usize, &str, &[String]) -> BTreeSet<usize>,
 ) -> Vec<Failure> {
     let mut attributed = Vec::new();
     for complaint in complaints {
@@ -146,10 +149,10 @@ pub(crate) fn failures(
     }
     attributed.sort_by_key(|(best, suspects, _)| (Reverse(*best), suspects.len()));
     let (mut blamed, mut failures) = (BTreeSet::new(), Vec::new());
-    for (_, suspects, Complaint { place, refusal, .. }) in attributed {
+    for (_, suspects, Complaint { place, partners, refusal, .. }) in attributed {
         // A larger change may compile, but it can't take back a refused edit.
         let larger = |suspect| match place {
-            Place::Symbol(symbol) => (suspect, repeating((suspect, symbol))),
+            Place::Symbol(symbol) => (suspect, repeating(suspect, symbol, partners)),
             _ => (suspect, BTreeSet::new()),
         };
         if blamed.is_disjoint(&suspects) {
@@ -172,10 +175,7 @@ mod tests {
         let log = "WORK=/a\n# net\n/go/net/ip.go:1:2: old\nWORK=/b\n# net/url\n/go/net/url/url.go:3:4: undefined: x\n\t/go/b.go:1:1: see\n";
         let place = Place::File { package: "net/url".to_owned(), name: "url.go".to_owned() };
         let why = "the ported fix doesn't compile: url.go:3:4: undefined: x".to_owned();
-        assert_eq!(
-            Complaint::of_log(log),
-            [Complaint { place, refusal: Obstacle::Build.because(why), may_be_transient: false }]
-        );
+        assert_eq!(Complaint::of_log(log), [Complaint::at(place, Obstacle::Build.because(why), false)]);
         assert!(Complaint::of_log("a.go:1:2: module lookup disabled by GOPROXY=off")[0].may_be_transient);
     }
 }

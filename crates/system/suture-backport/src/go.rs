@@ -287,8 +287,10 @@ impl Ports for GoFixes<'_> {
         let rate = |number: usize, place: &Place| {
             all[number].files.iter().map(|file| blame::rate(place, file)).max().unwrap_or(Match::None)
         };
-        let repeating = |(number, symbol): (usize, &str)| {
-            (0..all.len()).filter(|other| blame::repeats(&all[*other], &all[number], symbol)).collect()
+        let repeating = |number: usize, symbol: &str, partners: &[String]| {
+            (0..all.len())
+                .filter(|other| blame::repeats(&all[*other], &all[number], symbol, partners))
+                .collect()
         };
         self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &repeating));
     }

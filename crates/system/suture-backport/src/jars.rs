@@ -262,7 +262,8 @@ impl Ports for JarFixes {
             };
             if self.candidates[number].changes.keys().any(is_cause) { Match::Exact } else { Match::None }
         };
-        let failures = blame::failures(&self.search.untried(trial), complaints, &rate, &|_| BTreeSet::new());
+        let failures =
+            blame::failures(&self.search.untried(trial), complaints, &rate, &|_, _, _| BTreeSet::new());
         self.search.report(trial, failures);
     }
 

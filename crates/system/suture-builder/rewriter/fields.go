@@ -20,6 +20,8 @@ type grown struct {
 	values map[types.Object]string
 	// isWide says that new code allocates the new fields behind each object that it makes.
 	isWide bool
+	// isConstant says that the new fields have their values in all objects, and for ever.
+	isConstant bool
 }
 
 func describe(field *types.Var) string {
@@ -66,10 +68,17 @@ func (r *rewriter) keepLayout(file *source, spec *ast.TypeSpec, old *unit) error
 		return r.rename(both[1])
 	case !keepsOld:
 		return errors.New("only a struct that keeps all its fields can be rewritten")
-	case types.SizesFor("gc", "amd64").Sizeof(was) == 0:
-		return errors.New("its objects are empty, so they share one address")
 	}
 	g := &grown{subject: both[1], file: file, body: body, added: added, values: map[types.Object]string{}}
+	if g.isConstant = r.takeConstants(g); g.isConstant {
+		for _, field := range added {
+			r.note("%s.%s is %s in all objects, so it becomes a constant", file.symbol(spec.Name.Name), field.Name(), g.values[field])
+		}
+		return r.moveOut(g)
+	}
+	if types.SizesFor("gc", "amd64").Sizeof(was) == 0 {
+		return errors.New("its objects are empty, so they share one address")
+	}
 	reached, err := r.requirePointers(both, file.symbol(spec.Name.Name))
 	if err == nil {
 		err = r.takeValues(g)

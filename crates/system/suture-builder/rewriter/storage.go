@@ -81,9 +81,13 @@ func (r *rewriter) moveOut(g *grown) error {
 		}
 	}
 	r.declare(g.file, "type sutureFields_%s struct {\n%s}", name, declared[1])
-	r.declare(g.file, "type sutureWide_%s struct {\n%ssutureFields [0]uint64\n%s}", name, declared[0], declared[1])
-	r.declare(g.file, "func sutureLive_%[1]s(o *%[1]s) *sutureFields_%[1]s { return &sutureFields_%[1]s{\n%s} }", name, values)
-	r.addStorage(g.file.unit, name)
+	if g.isConstant {
+		r.declare(g.file, "func (%[1]s) suture_%[1]s() *sutureFields_%[1]s { return &sutureFields_%[1]s{\n%s} }", name, values)
+	} else {
+		r.declare(g.file, "type sutureWide_%s struct {\n%ssutureFields [0]uint64\n%s}", name, declared[0], declared[1])
+		r.declare(g.file, "func sutureLive_%[1]s(o *%[1]s) *sutureFields_%[1]s { return &sutureFields_%[1]s{\n%s} }", name, values)
+		r.addStorage(g.file.unit, name)
+	}
 	return walk([]*unit{g.file.unit}, func(p place) error {
 		if selector, ok := p.up(0).(*ast.SelectorExpr); ok && g.isNew(p, selector.Sel) {
 			r.insert(p.source, selector.Sel.Pos(), "suture_"+name+"().")

@@ -234,6 +234,20 @@ func (s subject) isAmong(t types.Type) bool {
 	return false
 }
 
+// lendsClosures reports whether a place is in a method of the type, and only in closures that are called or passed to a call.
+// Such a closure gets a new name with its method, so the process shows an old one that a callee has kept.
+func (s subject) lendsClosures(p place, declaration *ast.FuncDecl) bool {
+	for steps := range p.nodes {
+		if _, ok := p.up(steps).(*ast.FuncLit); ok {
+			_, isInCall := p.up(steps + 1).(*ast.CallExpr)
+			if _, isGo := p.up(steps + 2).(*ast.GoStmt); isGo || !isInCall {
+				return false
+			}
+		}
+	}
+	return declaration.Recv != nil && s.isAmong(p.TypeOf(declaration.Recv.List[0].Type))
+}
+
 func (s subject) staysLocal(p place, node ast.Expr) bool {
 	name, _ := node.(*ast.Ident)
 	if function, ok := p.Uses[name].(*types.Func); ok {
@@ -251,7 +265,7 @@ func (s subject) staysLocal(p place, node ast.Expr) bool {
 		return true
 	}
 	declaration, isInFunction := p.nodes[1].(*ast.FuncDecl)
-	if !isInFunction || p.closure() != nil || p.types != s.name.Pkg() {
+	if !isInFunction || p.types != s.name.Pkg() || p.closure() != nil && !s.lendsClosures(p, declaration) {
 		return false
 	}
 	switch parent := p.up(1).(type) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"go/ast"
 	"go/token"
@@ -101,13 +102,51 @@ func isPlain(t types.Type) bool {
 	return isBasic || t.String() == "struct{}" || strings.Contains(immutable, " "+t.String()+" ")
 }
 
-// postpone lets a new variable get its value at its first use.
+// staysTheSame reports whether a variable is an error, or a private number or string of this package that no code changes.
+func (u *unit) staysTheSame(variable *types.Var) bool {
+	return variable.Type().String() == "error" ||
+		variable.Pkg() == u.types && !variable.Exported() && isPlain(variable.Type()) && nil == walk([]*unit{u}, func(p place) error {
+			if p.Uses[identifier(p.up(0))] == variable && !p.onlyReads() {
+				return errVaries
+			}
+			return nil
+		})
+}
+
+// replaced returns the old declaration of a private variable that gets another computed value, if old code only reads it.
+// An error is compared by its identity, so it must stay.
+func replaced(file *source, spec *ast.ValueSpec, old *unit) (text string) {
+	before, ok := old.types.Scope().Lookup(spec.Names[0].Name).(*types.Var)
+	if !ok || before.Exported() || before.Type().String() == "error" || old.fault != nil {
+		return ""
+	}
+	if nil != walk([]*unit{old}, func(p place) error {
+		if own, ok := p.up(0).(*ast.ValueSpec); ok && len(own.Names) == 1 && len(own.Values) == 1 && p.Defs[own.Names[0]] == before &&
+			p.of(own.Values[0]) != file.of(spec.Values[0]) {
+			text = p.of(own)
+		} else if p.Uses[identifier(p.up(0))] == before && !p.onlyReads() {
+			return errVaries
+		}
+		return nil
+	}) {
+		return ""
+	}
+	return text
+}
+
+// postpone lets a new variable get its value at its first use. One whose value changes becomes a new one, beside the old.
 func (r *rewriter) postpone(file *source, spec *ast.ValueSpec, old *unit) error {
 	name := spec.Names[0].Name
 	variable, ok := file.Defs[spec.Names[0]].(*types.Var)
-	if !ok || name == "_" || old.types.Scope().Lookup(name) != nil || file.fault != nil ||
-		len(spec.Names) != 1 || len(spec.Values) != 1 || !file.needsCode(spec.Values[0]) {
+	if !ok || name == "_" || file.fault != nil || len(spec.Names) != 1 || len(spec.Values) != 1 || !file.needsCode(spec.Values[0]) {
 		return nil
+	}
+	before, suffix := "", ""
+	if old.types.Scope().Lookup(name) != nil {
+		if before = replaced(file, spec, old); before == "" {
+			return nil
+		}
+		suffix = fmt.Sprintf("_%.3x", sha256.Sum256([]byte(file.of(spec))))
 	}
 	users := []*unit{file.unit}
 	if variable.Exported() {
@@ -123,7 +162,7 @@ func (r *rewriter) postpone(file *source, spec *ast.ValueSpec, old *unit) error 
 	}
 	if r.stated(file.unit, name) != "first-use" {
 		advice := fmt.Sprintf("if it may begin with that value at any time, say --value '%s=first-use'", file.symbol(name))
-		if !file.isSelfContained(spec.Values[0], func(other *types.Var) bool { return other.Type().String() == "error" }) {
+		if !file.isSelfContained(spec.Values[0], file.staysTheSame) {
 			return fmt.Errorf("the initial value of %s may have an effect, or depend on its time; %s", name, advice)
 		}
 		if err := uses(func(p place) error {
@@ -136,20 +175,22 @@ func (r *rewriter) postpone(file *source, spec *ast.ValueSpec, old *unit) error 
 		}
 	}
 	r.note("%s gets its value at its first use", file.symbol(name))
-	r.declareLazy(file, spec, variable)
+	r.declareLazy(file, spec, variable, before, suffix)
 	return uses(func(p place) error {
 		whole := p.up(0)
 		if selector, ok := p.up(1).(*ast.SelectorExpr); ok && selector.Sel == whole {
 			whole = selector
 		}
 		r.insert(p.source, whole.Pos(), "(*")
-		r.insert(p.source, whole.End(), "_suture())")
+		r.insert(p.source, whole.End(), suffix+"_suture())")
 		return nil
 	})
 }
 
 // declareLazy leaves the expression in its place, where other edits may apply to it.
-func (r *rewriter) declareLazy(file *source, spec *ast.ValueSpec, variable *types.Var) {
+// The declaration `before` stays there too, so that the initialiser of the package remains as it is.
+func (r *rewriter) declareLazy(file *source, spec *ast.ValueSpec, variable *types.Var, before, suffix string) {
+	name := variable.Name() + suffix
 	kind := types.TypeString(variable.Type(), func(other *types.Package) string {
 		if other == file.types {
 			return ""
@@ -162,14 +203,19 @@ func (r *rewriter) declareLazy(file *source, spec *ast.ValueSpec, variable *type
 			opening, closing = "; var (", ")"
 		}
 	}
+	if before != "" && opening == "" {
+		r.insert(file, spec.Pos(), before+"; var ")
+	} else if before != "" {
+		r.insert(file, spec.Pos(), before+"; ")
+	}
 	declared := kind
 	if spec.Type != nil {
 		declared = file.of(spec.Type)
 	}
-	head := fmt.Sprintf(" %s%s; func sutureFirst_%[3]s() { %[3]s = ", declared, closing, variable.Name())
+	head := fmt.Sprintf("%s %s%s; func sutureFirst_%[4]s() { %[4]s = ", suffix, declared, closing, name)
 	r.replace(file, spec.Names[0].End(), spec.Values[0].Pos(), head)
 	// It must follow the edits inside the expression, of which some come later.
 	r.edits[file] = append(r.edits[file], edit{offset(spec.End()), offset(spec.End()), " }" + opening, true})
-	r.declare(file, "var sutureOnce_%s %s.Once", variable.Name(), r.imported(file, "sync"))
-	r.declare(file, "//go:noinline\nfunc %[1]s_suture() *%s { sutureOnce_%[1]s.Do(sutureFirst_%[1]s); return &%[1]s }", variable.Name(), kind)
+	r.declare(file, "var sutureOnce_%s %s.Once", name, r.imported(file, "sync"))
+	r.declare(file, "//go:noinline\nfunc %[1]s_suture() *%s { sutureOnce_%[1]s.Do(sutureFirst_%[1]s); return &%[1]s }", name, kind)
 }

@@ -17,7 +17,7 @@ macro_rules! embedded {
     };
 }
 
-const REWRITER: [(&str, &str); 10] = embedded!("../rewriter": "edits" "fields" "load" "main" "oldcode" "storage" "surface" "uses" "variables" "verdicts");
+const REWRITER: [(&str, &str); 11] = embedded!("../rewriter": "constants" "edits" "fields" "load" "main" "oldcode" "storage" "surface" "uses" "variables" "verdicts");
 const SHADOW: [(&str, &str); 7] = embedded!("../../../../hooks/go/shadow": "mark_1_22" "mark_1_23" "profiled" "shadow" "weak" "weak_1_24" "weak_1_25");
 
 /// What the author says about new state.

@@ -272,7 +272,16 @@ fn embargoed_subjects_are_logged_by_digest_and_opaque_name() {
     log.done(&["dossier", "new", "kraken.delta", "--case", "kraken-hole", "-o", "kraken.toml"]);
     patch::dossier_with(&log.here, &["kraken.delta"], &["--case", "kraken-hole"]);
     log.done(&["bundle", "create", "kraken.delta", "--dossier", "dossier.toml", "-o", "kraken.bundle"]);
-    log.done(&["sign", "--as", "author", "--key", "ann", "--comment", "the kraken is harmless", "kraken.bundle"]);
+    log.done(&[
+        "sign",
+        "--as",
+        "author",
+        "--key",
+        "ann",
+        "--comment",
+        "the kraken is harmless",
+        "kraken.bundle",
+    ]);
     let bundle = log.digest("kraken.bundle");
 
     let init = "channel init channel --root-key ann --targets-key ann --patches-key bot --snapshot-key bot --timestamp-key bot";

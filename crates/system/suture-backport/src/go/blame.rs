@@ -27,12 +27,16 @@ pub(super) fn edits(symbol: &str, file: &FileChange) -> impl Iterator<Item = u64
     names.filter_map(|word| file.declarations.get(word).copied())
 }
 
-/// Whether `other` must be refused too, if `cause` is refused for a symbol.
-pub(super) fn repeats(other: &Candidate, cause: &Candidate, symbol: &str) -> bool {
-    let [theirs, refused] =
-        [other, cause].map(|one| one.files.iter().flat_map(|file| edits(symbol, file)).collect::<Vec<_>>());
+/// Whether `other` must be refused too, if `cause` is refused for a symbol and its partners.
+pub(super) fn repeats(other: &Candidate, cause: &Candidate, symbol: &str, partners: &[String]) -> bool {
+    let both = |symbol: &str| {
+        [other, cause].map(|one| one.files.iter().flat_map(|file| edits(symbol, file)).collect::<Vec<_>>())
+    };
+    let [theirs, refused] = both(symbol);
+    let is_alike = |partner: &String| matches!(both(partner), [theirs, refused] if refused.is_empty() || theirs == refused);
     (&other.options, &other.hook) == (&cause.options, &cause.hook)
-        && (!refused.is_empty() && theirs == refused || other.contains(cause))
+        && (!refused.is_empty() && theirs == refused && partners.iter().all(is_alike)
+            || other.contains(cause))
 }
 
 pub(super) fn is_of_package(symbol: &str, package: &str) -> bool {

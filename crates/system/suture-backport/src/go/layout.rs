@@ -9,6 +9,7 @@ use memchr::memmem;
 use suture_text::page::listed;
 
 use super::candidate::{Candidate, FileChange, Method};
+use super::outline::{Declaration, Outline, is_exported};
 use super::source::{declarations, words};
 use super::trees::{Trees, Versions};
 use suture_builder::go::files::{go_files, is_go};
@@ -16,10 +17,25 @@ use suture_builder::go::files::{go_files, is_go};
 /// Why a candidate can't go live in this `program`. Only a recipe can give values to new fields.
 pub(super) fn obstacle(candidate: &Candidate, trees: &mut Trees<'_>, program: &[u8]) -> Option<String> {
     let files = candidate.files.iter().filter(|_| candidate.method != Method::Recipe);
-    files.filter(|file| is_go(&file.path)).find_map(|file| in_file(file, trees, program))
+    files.filter(|file| is_go(&file.path)).find_map(|file| in_file(file, candidate, trees, program))
 }
 
-fn in_file(file: &FileChange, trees: &mut Trees<'_>, program: &[u8]) -> Option<String> {
+/// Whether code that the program may call changes a field of an existing object. Any other new field may become a constant.
+fn is_assigned(field: &str, [old, new]: &[String; 2]) -> bool {
+    let (selector, [old, new]) = (format!(".{field}"), [old, new].map(|text| Outline::of(text)));
+    let is_new_api =
+        |one: &Declaration<'_>| old.get(one).is_none() && one.names.iter().all(|name| is_exported(name));
+    let mut rests =
+        new.unlike(&old).filter(|one| !is_new_api(one)).flat_map(|one| one.text.split(&selector).skip(1));
+    rests.any(|rest| [" = ", " += ", " |= ", "++", "[", "."].iter().any(|sign| rest.starts_with(sign)))
+}
+
+fn in_file(
+    file: &FileChange,
+    candidate: &Candidate,
+    trees: &mut Trees<'_>,
+    program: &[u8],
+) -> Option<String> {
     let fixed = file.localised(file.new.as_deref());
     let [running, old, new] = [file.running.as_deref(), file.old.as_deref(), fixed.as_deref()]
         .map(|side| str::from_utf8(side?).ok());
@@ -29,7 +45,11 @@ fn in_file(file: &FileChange, trees: &mut Trees<'_>, program: &[u8]) -> Option<S
     new.iter().find_map(|(name, fields)| {
         let (before, live) =
             (old.get(name).filter(|before| before.len() < fields.len())?, running.get(name)?);
-        let added: Vec<_> = (&(fields - before) - live).iter().map(|field| format!("`{field}`")).collect();
+        let siblings = candidate.files.iter().filter(|other| other.owner == file.owner && is_go(&other.path));
+        let siblings: Vec<_> = siblings.map(FileChange::texts).collect();
+        let mut added = &(fields - before) - live;
+        added.retain(|field| siblings.iter().any(|texts| is_assigned(field, texts)));
+        let added: Vec<_> = added.iter().map(|field| format!("`{field}`")).collect();
         // The runtime has the name of each type that is allocated, after its length.
         let descriptor = format!("*{package}.{name}");
         let descriptor = [&[u8::try_from(descriptor.len()).ok()?], descriptor.as_bytes()].concat();
@@ -100,6 +120,13 @@ mod tests {
     fn only_fields_are_read() {
         assert_eq!(structs(TEXT), [("conn", ["a", "b", "parser"].into())].into());
         assert!(structs(&format!("//go:build plan9\n{TEXT}")).is_empty());
+    }
+
+    #[test]
+    fn a_new_setter_assigns_nothing() {
+        let assigns = |code: &str| is_assigned("n", &["func (t *T) Use() {}\n".to_owned(), code.to_owned()]);
+        assert!(assigns("func (t *T) Use() { t.n++ }\n") && assigns("func reset(t *T) { t.n = 0 }\n"));
+        assert!(!assigns("func (t *T) Use() { t.name = t.n }\nfunc (t *T) Set() { t.n = 1 }\n"));
     }
 
     #[test]

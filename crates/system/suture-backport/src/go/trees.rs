@@ -47,6 +47,8 @@ pub(super) struct Trees<'a> {
     go_mods: GoMods,
     imports: BTreeMap<PathBuf, BTreeSet<String>>,
     releases: BTreeMap<String, Vec<Version>>,
+    /// The unlisted releases that can't be fetched either.
+    missing: BTreeSet<(String, Version)>,
     scopes: BTreeMap<(BTreeSet<String>, Versions), BTreeSet<ModulePath>>,
     /// The declarations in each directory, and in each file by its digest.
     packages: BTreeMap<PathBuf, Rc<Package>>,
@@ -100,6 +102,7 @@ impl<'a> Trees<'a> {
             go_mods: GoMods::default(),
             imports: BTreeMap::new(),
             releases: BTreeMap::new(),
+            missing: BTreeSet::new(),
             scopes: BTreeMap::new(),
             packages: BTreeMap::new(),
             parsed: BTreeMap::new(),
@@ -143,11 +146,23 @@ impl<'a> Trees<'a> {
         let is_ancestor = |other: &Version| {
             other.patch == 0 || (other.major, other.minor) == (version.major, version.minor)
         };
-        Ok(self
-            .releases(module, version)?
-            .into_iter()
-            .filter(|other| *other > running && other < version && is_ancestor(other))
-            .max())
+        let mut all = self.releases(module, version)?;
+        all.retain(|other| *other > running && other < version && is_ancestor(other));
+        // A caching proxy lists only the releases that somebody has fetched through it.
+        let usual = match version.patch.checked_sub(1) {
+            Some(patch) => Some(Version::new(version.major, version.minor, patch)),
+            None => version.minor.checked_sub(1).map(|minor| Version::new(version.major, minor, 0)),
+        };
+        let unlisted = usual.filter(|usual| module != STANDARD && *usual > running && !all.contains(usual));
+        if let Some(usual) =
+            unlisted.filter(|usual| !self.missing.contains(&(module.to_owned(), usual.clone())))
+        {
+            if self.tree(module, &[(module.to_owned(), spelt(module, &usual))].into()).is_ok() {
+                return Ok(Some(usual));
+            }
+            self.missing.insert((module.to_owned(), usual));
+        }
+        Ok(all.into_iter().max())
     }
 
     /// The declarations of a package.
@@ -231,6 +246,10 @@ impl<'a> Trees<'a> {
         named: &BTreeSet<String>,
         versions: &Versions,
     ) -> Result<BTreeSet<ModulePath>, BuildError> {
+        // A package that the running version lacks matters only if an older one begins to import it.
+        let mut present = named.clone();
+        present.retain(|path| !matches!(self.resolve(path, &Versions::new()), Ok(None)));
+        let named = if present.is_empty() || versions.contains_key(STANDARD) { named } else { &present };
         let mut roots: Vec<_> =
             named.iter().map(|path| self.resolve(path, versions)).collect::<Result<_, _>>()?;
         // An advisory of the standard library names the packages of all lines of Go, also those that this line lacks.

@@ -148,7 +148,9 @@ impl Trials<'_> {
             let partners = wait.partners.iter().filter(|name| !is_changed && !name.is_empty());
             // The reason names only one of them.
             let cause = partners.min_by_key(|name| !wait.why.contains(*name)).unwrap_or(&wait.function);
-            Complaint::new(cause, refusal(wait))
+            let mut complaint = Complaint::new(cause, refusal(wait));
+            complaint.partners.extend(wait.partners.iter().cloned());
+            complaint
         };
         lasting().map(complaint).collect()
     }

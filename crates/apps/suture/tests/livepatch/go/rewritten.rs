@@ -210,3 +210,89 @@ fn deep_objects_keep_their_code_only_if_all_calls_descend_from_their_maker() {
         assert!(refusals.iter().any(|refusal| refusal.contains(why)), "{addition}: {refusals:?}");
     }
 }
+
+/// A limit with a default, an option that nobody sets, a stricter pattern, and a parser whose methods lend closures.
+const SETTINGS: &str = r#"package main
+import ("bufio"; "fmt"; "os"; "regexp")
+var banned = regexp.MustCompile("«!|[!?]»")
+type Options struct { Name string«|; Depth int; Log func()» }
+type decoder struct { options Options«|; limit int» }
+type parser struct { rest string«|; depth int» }
+«|const defaultLimit = 1 << 3»
+«|var most = 3»
+«|var errDeep = fmt.Errorf("deeper than %d", most)»
+var shared = &decoder{options: Options{Name: "old"}«|, limit: defaultLimit»}
+var kept func() any
+«|func (d *decoder) Limit(to int) { d.limit = to }»
+func (o Options) depth() int { «|if o.Log != nil { o.Log() }; if o.Depth > 0 { return o.Depth };» return «99|3» }
+func call(step func() any, keeps bool) any { if keeps { kept = step }; return step() }
+func (p *parser) parse(d *decoder) any {
+	«|if p.depth++; p.depth > d.options.depth() { return errDeep }»
+	if p.rest == "" { return d.options.Name }
+	keeps := p.rest == "k"
+	p.rest = p.rest[1:]
+	return call(func() any { return p.parse(d) }, keeps)
+}
+func answer(line string) any {
+	«|if len(line) > shared.limit { return "long" }»
+	if banned.MatchString(line) { return "banned" }
+	if line == "again" { return kept() }
+	p := parser{rest: line}
+	return p.parse(shared)
+}
+func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { fmt.Println(answer(lines.Text())) } }
+"#;
+
+#[test]
+fn a_field_with_one_value_becomes_a_constant() {
+    let (pair, built) = changed(INSTALLED, SETTINGS, "");
+    assert_eq!(built.exit, Some(0), "{built:?}");
+    assert!(built.json["notes"].to_string().contains("main.decoder.limit is 8 in all objects"));
+    let mut target = pair.start();
+    done(&pair, &["apply"], &target);
+    let lines = ["12", "?", "12345678", "123456789"];
+    assert_eq!(lines.map(|line| target.ask(line)), ["old", "banned", "deeper than 3", "long"]);
+    done(&pair, &["revert"], &target);
+    assert_eq!(lines.map(|line| target.ask(line)), ["old"; 4]);
+
+    // A callee may keep a closure, and with it the old parser.
+    let mut target = pair.start();
+    assert_eq!(target.ask("k"), "old");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(["again", "123"].map(|line| target.ask(line)), ["old", "deeper than 3"]);
+}
+
+/// Statements about `p *T`, whose only other maker gives the value after the comma to the new field `N`.
+const VARYING: [(&str, u8); 12] = [
+    ("«|p.N = 1»", 0),
+    ("«|p.N++»", 0),
+    ("«|sink = &p.N»", 0),
+    ("«|p.N.raise()»", 0),
+    ("«|for _, p.N = range []number{1} {}»", 0),
+    ("«|p.SetT(2)»", 0),
+    ("liveT = &T{«|N: number(p.a)»}", 0),
+    ("sink = p", 0),
+    ("sink = struct{ All []*T }{[]*T{p}}", 0),
+    ("liveT = &T{«|N: 6»}", 5),
+    ("liveT = new(T)", 5),
+    ("var other T; liveT = &other", 5),
+];
+
+#[test]
+fn a_field_that_may_have_two_values_is_no_constant() {
+    let head = "package main\ntype number int\nvar sink any\nvar traps []func()\n\
+                func (n *number) raise() { *n++ }\nfunc main() { for _, trap := range traps { trap() } }\n";
+    let case = |(at, (code, value)): (usize, &(&str, u8))| {
+        let text = format!(
+            "type T struct {{ a int«|; N number» }}\nvar liveT = &T{{«|N: {value}»}}\n«|func (p *T) SetT(n number) {{ p.N = n }}»\n\
+             func useT() {{ p := liveT; {code}; println(p.«a|N») }}\nfunc init() {{ traps = append(traps, useT) }}\n"
+        );
+        text.replace('T', &format!("t{at:02}"))
+    };
+    let cases: String =
+        VARYING.iter().chain(&[("println()", 0), ("println()", 5)]).enumerate().map(case).collect();
+    let mut refused = listed(&changed(INSTALLED, &[head, &cases].concat(), "").1, "refusals", &["symbol"]);
+    refused.retain(|symbol| symbol.starts_with("main.t"));
+    refused.sort();
+    assert_eq!(refused, (0..VARYING.len()).map(|at| format!("main.t{at:02}")).collect::<Vec<_>>());
+}

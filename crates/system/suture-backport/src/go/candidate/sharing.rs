@@ -67,7 +67,7 @@ fn references(one: &Declaration<'_>) -> BTreeSet<String> {
     all
 }
 
-/// The new fields of a struct, if they are unexported and nothing else of it changes.
+/// The new fields of a struct, if they have no tags and nothing else of it changes.
 pub(super) fn added_fields(before: &Declaration<'_>, after: &Declaration<'_>) -> Option<BTreeSet<String>> {
     let [old, new] = [before, after].map(|side| {
         let lines = side.text.lines().filter_map(|line| line.split("//").next());
@@ -75,7 +75,8 @@ pub(super) fn added_fields(before: &Declaration<'_>, after: &Declaration<'_>) ->
         lines.filter(|words| !words.is_empty()).collect::<BTreeSet<_>>()
     });
     let field = |words: &Vec<String>| {
-        let is_plain = words.len() > 1 && !is_exported(&words[0]) && !words[0].ends_with(',');
+        let is_plain =
+            words.len() > 1 && !words[0].ends_with(',') && !words[words.len() - 1].ends_with(['`', '"']);
         is_plain.then(|| words[0].clone())
     };
     let is_struct = after.head.starts_with("type ") && after.head.ends_with("struct {");
