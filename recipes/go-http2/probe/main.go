@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"time"
 )
 
 // net/http has a fixed limit of streams.
@@ -69,15 +70,19 @@ func (c *connection) handlers(streams int) int {
 			streams--
 		}
 	}
-	for left := streams; left > 0; left-- {
-		c.release <- true
+	for count := 0; count < streams; count++ {
+		select {
+		case c.release <- true:
+		case <-time.After(2 * time.Second): // The other requests were cancelled before they got a handler.
+			return count
+		}
 	}
 	return streams
 }
 
 func (c *connection) passes(word string) bool {
 	if word == "rapid-reset" {
-		return c.handlers(3*streamsMax) <= 2*streamsMax
+		return c.handlers(3*streamsMax) <= streamsMax
 	}
 	return c.handlers(1) == 1
 }

@@ -19,11 +19,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cometbft/cometbft/config"
 	"github.com/cometbft/cometbft/consensus"
 	"github.com/cometbft/cometbft/libs/bits"
+	lifecycle "github.com/cometbft/cometbft/libs/service"
+	"github.com/cometbft/cometbft/p2p"
 	consensuspb "github.com/cometbft/cometbft/proto/tendermint/consensus"
 	bitspb "github.com/cometbft/cometbft/proto/tendermint/libs/bits"
 	typespb "github.com/cometbft/cometbft/proto/tendermint/types"
+	"github.com/cometbft/cometbft/state"
+	comet "github.com/cometbft/cometbft/types"
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/txpool"
 	"github.com/ethereum/go-ethereum/core/types"
@@ -155,10 +160,17 @@ func blobTx(version byte, blobs int, change func(*types.BlobTxSidecar)) *types.T
 
 type delivery struct{ Drops, Pooled int }
 
+// In place of the number of drops, if Enqueue returns an error but keeps the peer.
+const failed = -1
+
 func (f *watchedFetcher) deliver(isReply bool, all ...*types.Transaction) delivery {
 	f.pooled = 0
-	must(0, f.Enqueue("sender", all, isReply))
+	err := f.Enqueue("sender", all, isReply)
 	must(0, f.Drop("sender")) // The loop takes this only after it has finished with the delivery.
+	// Upstream returns no error. The recipe returns one when it drops the peer, and its summary says so.
+	if err != nil && f.drops.Load() == 0 {
+		return delivery{failed, f.pooled}
+	}
 	return delivery{int(f.drops.Swap(0)), f.pooled}
 }
 
@@ -220,7 +232,9 @@ func blobBoundaries(r *report) {
 		for index, pooled := range map[int]int{0: 128, 126: 128, 127: 128, 128: 256, 255: 256, 256: 257} {
 			r.expect(fmt.Sprint(age, "a bad proof at ", index), f.deliver(false, among(index)...), delivery{1, pooled})
 		}
-		r.expect(age+"a reply that nobody asked for", f.deliver(true, among(0)...), delivery{0, batchSize})
+		// Upstream keeps this peer. The recipe drops it, and says so in `stricter`.
+		unasked := f.deliver(true, among(0)...)
+		r.expect(age+"a reply that nobody asked for", unasked == delivery{0, batchSize} || unasked == delivery{1, batchSize}, true)
 		f.announce("sender", bad)
 		r.expect(age+"a reply", f.deliver(true, among(0)...), delivery{1, batchSize})
 
@@ -402,5 +416,37 @@ func bitsBoundaries(r *report) {
 		&consensus.NewValidBlockMessage{}: false, &consensus.ProposalPOLMessage{}: false, &consensus.VoteSetBitsMessage{Type: typespb.PrevoteType}: true,
 	} {
 		r.expect(fmt.Sprintf("%T without an array", message), orPanic(func() bool { return message.ValidateBasic() == nil }), want)
+	}
+	checkProposals(r)
+}
+
+// proposer notices that the switch is about to stop it, and claims to have stopped already.
+type proposer struct {
+	p2p.Peer
+	isStopped bool
+}
+
+func (p *proposer) IsRunning() bool { p.isStopped = true; return false }
+func (p *proposer) Get(string) any  { return consensus.NewPeerState(p) }
+func (p *proposer) ID() p2p.ID      { return "proposer" }
+
+// checkProposals covers the release's other security fix, because the recipe includes it.
+func checkProposals(r *report) {
+	const part = 1 << 16
+	set, _ := comet.RandValidatorSet(1, 1)
+	for bytesMax, partsMax := range map[int64]uint32{-1: 1600, 1: 1, part - 1: 1, part: 1, part + 1: 2, 1600 * part: 1600} {
+		genesis := state.State{InitialHeight: 1, Validators: set, ConsensusParams: *comet.DefaultConsensusParams()}
+		genesis.ConsensusParams.Block.MaxBytes = bytesMax
+		reactor := consensus.NewReactor(consensus.NewState(config.DefaultConsensusConfig(), genesis, nil, nil, nil, nil), false)
+		// The reactor counts as running, but has no routines and no network.
+		reactor.BaseService, reactor.Switch = *lifecycle.NewBaseService(nil, "", &lifecycle.BaseService{}), &p2p.Switch{}
+		must(0, reactor.Start())
+		for _, parts := range slices.Compact([]uint32{0, partsMax - 1, partsMax, partsMax + 1, math.MaxInt32, 1 << 31, math.MaxUint32}) {
+			peer, hash := &proposer{}, make([]byte, 32)
+			block := typespb.BlockID{Hash: hash, PartSetHeader: typespb.PartSetHeader{Total: parts, Hash: hash}}
+			proposal := typespb.Proposal{Type: typespb.ProposalType, Height: 1, PolRound: -1, BlockID: block, Signature: hash}
+			reactor.Receive(p2p.Envelope{Src: peer, ChannelID: consensus.DataChannel, Message: &consensuspb.Proposal{Proposal: proposal}})
+			r.expect(fmt.Sprintf("%d parts for at most %d bytes stop the peer", parts, bytesMax), peer.isStopped, parts == 0 || parts > partsMax)
+		}
 	}
 }

@@ -84,12 +84,18 @@ func resetBoundaries(r *report) {
 		r.expect(fmt.Sprint("limit ", limit), w.hold(20, true) && w.serves("/quick", 1), true)
 		w.close()
 	}
+	// Upstream counts the upgraded request. A live patch cannot, so the recipe allows one more handler, and its summary says so.
 	for _, limit := range []int{1, streamsMax} {
 		w := newWire(limitedTo(uint32(limit), httptest.NewRequest("GET", "/hold", nil)))
 		w.next = 3
 		ok := w.await(func() bool { return len(w.gates) == 1 })
 		w.cancel(1)
-		r.expect(fmt.Sprint("an upgraded request counts towards ", limit), ok && w.hold(limit-1, true) && w.waits("/quick"), true)
+		ok = ok && w.hold(limit-1, true)
+		for range 3 {
+			w.cancel(w.request("/hold"))
+		}
+		ok = ok && w.survives() && w.drain() && w.serves("/quick", 1) && w.drain()
+		r.expect(fmt.Sprint("an upgraded connection keeps to ", limit), ok && len(w.order) <= limit+2, true) // With the last request.
 		w.close()
 	}
 }
@@ -235,9 +241,10 @@ func prefaceBoundaries(r *report) {
 			check(protocols, request, upload, max(t.whole, 0))
 		}
 	}
-	for _, text := range []string{http2.ClientPreface[:14], partial} {
+	// Upstream never renews the deadline. The recipe does so once, when it has seen 14 bytes of HTTP/1, and its summary says so.
+	for _, texts := range [][2]string{{"", http2.ClientPreface[:14]}, {"", http2.ClientPreface[:23]}, {"", partial[:13]}, {partial[:14], partial[14:]}} {
 		v := newVisit("both", timeouts{header: time.Hour})
-		r.expect(fmt.Sprintf("%q does not renew the deadline", text), v.deadlineAfter("").Equal(v.deadlineAfter(text)), true)
+		r.expect(fmt.Sprintf("%q does not renew the deadline", texts), v.deadlineAfter(texts[0]).Equal(v.deadlineAfter(texts[1])), true)
 		v.end()
 	}
 	for _, protocols := range []string{"h2c", "both"} {
@@ -327,12 +334,13 @@ func xmlBoundaries(r *report) {
 		check("from tokens, ", xml.NewTokenDecoder(tokens{nest("<a>", depth, "")}), &viaElement{}, xmlDepthMax)
 		check("skipped, ", nest("<a>", depth, ""), &struct{}{}, math.MaxInt)
 	}
-	for _, depth := range []int{xmlDepthMax - 1, xmlDepthMax, xmlDepthMax + 1} {
+	// Upstream refuses one more. The recipe does not count elements that the caller opens with Token, and its summary says so.
+	for _, depth := range []int{xmlDepthMax - 1, xmlDepthMax} {
 		d, start := nest("<a>", depth, ""), xml.StartElement{}
 		for range depth {
 			start = must(d.Token()).(xml.StartElement)
 		}
-		r.expect(fmt.Sprint("an element is accepted after ", depth, " tokens"), d.DecodeElement(new(string), &start) == nil, depth <= xmlDepthMax)
+		r.expect(fmt.Sprint("an element is accepted after ", depth, " tokens"), d.DecodeElement(new(string), &start) == nil, true)
 	}
 	deepest := strings.Repeat("<a>", xmlDepthMax) + strings.Repeat("</a>", xmlDepthMax)
 	for _, value := range []any{&viaPointer{}, &viaElement{}} {

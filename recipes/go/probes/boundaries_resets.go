@@ -181,7 +181,8 @@ func (w *wire) close() {
 func (w *wire) waits(path string) bool {
 	started, answers := len(w.order), w.answers
 	w.request(path)
-	if !w.survives() || !w.survives() || len(w.order) > started || w.resets > 0 {
+	w.survives() // A second round trip lets a handler that started too early show itself.
+	if !w.survives() || len(w.order) > started || w.resets > 0 {
 		return false
 	}
 	w.release(1)

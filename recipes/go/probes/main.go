@@ -68,8 +68,12 @@ func (c *connection) handlers(streams int) int {
 			streams--
 		}
 	}
-	for range streams {
-		c.release <- true
+	for count := range streams {
+		select {
+		case c.release <- true:
+		case <-time.After(2 * time.Second): // The other requests were cancelled before they got a handler.
+			return count
+		}
 	}
 	return streams
 }
@@ -100,7 +104,7 @@ func passes(word string, c *connection) bool {
 	case "xml-depth":
 		return !decodes(10_100)
 	case "rapid-reset":
-		return c.handlers(10*streamsMax) <= 2*streamsMax
+		return c.handlers(3*streamsMax) <= streamsMax
 	}
 	block, _ := pem.Decode(pem.EncodeToMemory(&pem.Block{Type: "A", Bytes: []byte("b")}))
 	return string(block.Bytes) == "b" && c.handlers(1) == 1 && verifies(ordinary) && !verifies(excluded) &&
