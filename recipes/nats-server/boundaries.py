@@ -197,6 +197,8 @@ def compressed_sizes() -> Results:
         data = frame(COMPRESSED | BINARY, parts[0]) + b"".join(frame(CONTINUATION, part) for part in parts[1:-1])
         data += frame(FINAL | CONTINUATION, parts[-1]) + frame(FINAL | PONG)
         yield f"an empty {label} fragment", session().answer(data), "PONG"
+    for label, data in [("one frame", frame(FINAL | COMPRESSED | BINARY)), ("two", frame(COMPRESSED | BINARY) + frame(FINAL))]:
+        yield f"an empty message in {label}", WebSocket(deflates=True).answer(data + ping), "closed"
 
 
 class Nats(Link):
@@ -365,6 +367,8 @@ def request_headers() -> Results:
         *others, last = head.split(b"\r\n")[1:-2]
         yield f"service, {label}", (others, b'"acc":"clients"' in last, body), (kept, True, forged)
         yield f"stream, {label}", stored(RUN, app.request(RUN, {}, header(lines))["seq"]), kept
+        if any(INFO + b":" in line for line in kept):
+            continue  # A known difference, which the recipe states: v2.11.15 serves these six requests, and the patch refuses them.
         answer = app.request("$JS.API.STREAM.NAMES", None, header(lines))
         yield f"JetStream API, {label}", RUN in (answer.get("streams") or []), True
     sequence = app.request(RUN, {}, header([b"Nats-Stream-Source: forged 1"] * 3))["seq"]

@@ -142,7 +142,9 @@ def early_error() -> bool:
 def trace_destination() -> bool:
     guest = client("guest")
     hold()
-    return b"Permissions Violation" in ask(guest, with_headers(b"HPUB public", b"Nats-Trace-Dest: private\r\n") + b"PING\r\n")
+    starts = (b"", b"X-Nats-Trace-Dest: public\r\n", b"Other: Nats-Trace-Dest: public\r\n")
+    requests = (with_headers(b"HPUB public", start + b"Nats-Trace-Dest: private\r\n") for start in starts)
+    return all(b"Permissions Violation" in ask(guest, request + b"PING\r\n") for request in requests)
 
 
 def repeated_name() -> bool:
@@ -155,7 +157,8 @@ def repeated_name() -> bool:
 
 def leaf_identity() -> bool:
     # Only the subscribers that the server visits after the import can get a damaged copy, and a wildcard is among them.
-    local, headers = client("app"), FORGED + b"After: 2\r\n"
+    # The wildcard also gets the messages of probes that run meanwhile, so the headers are unique.
+    local, headers = client("app"), FORGED + b"After: %s\r\n" % UNIQUE
     ask(local, b"SUB service.%s 1\r\nSUB *.%s 2\r\nSUB > 3\r\nPING\r\n" % (UNIQUE, UNIQUE))
     leaf = client("app", 7422)
     request = request_info(leaf, b"HMSG", headers)
