@@ -3,8 +3,10 @@ import java.io.StringWriter;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Map;
 import java.util.Scanner;
 import java.util.concurrent.Callable;
 
@@ -67,6 +69,7 @@ abstract class Host {
     private record Case(String name, String expected, Callable<?> action) {}
 
     private final List<Case> cases = new ArrayList<>();
+    private final Map<String, String> deviations = new HashMap<>();
 
     void expect(String name, Object expected, Callable<?> action) {
       cases.add(new Case(name, String.valueOf(expected), action));
@@ -84,6 +87,13 @@ abstract class Host {
       T used = early(1, maker).next();
       expect(name + ", used", expected, () -> action.on(used));
       expect(name, expected, maker, action);
+    }
+
+    /** Lets a patched process give another result in the cases whose names start with a pattern. The recipe must state the difference. */
+    void tolerate(String pattern, Object result) {
+      var names = cases.stream().map(Case::name).filter(name -> name.matches("(?s)(" + pattern + ").*")).toList();
+      if (names.isEmpty()) throw new IllegalArgumentException("no case matches " + pattern);
+      names.forEach(name -> deviations.put(name, String.valueOf(result)));
     }
 
     /** The result of an action, or REFUSED if it ends with that kind of error. */
@@ -108,7 +118,7 @@ abstract class Host {
     }
 
     /** Runs all cases, and describes each that fails in one line. */
-    List<String> failures() {
+    List<String> failures(boolean tolerant) {
       var lines = new ArrayList<String>();
       for (Case one : cases) {
         String result;
@@ -117,6 +127,7 @@ abstract class Host {
         } catch (Exception | LinkageError | StackOverflowError error) {
           result = error.toString();
         }
+        if (tolerant && result.equals(deviations.get(one.name))) continue;
         if (!result.equals(one.expected)) lines.add(printable(one.name + ": expected " + one.expected + ", got " + result));
       }
       return lines;
@@ -133,9 +144,9 @@ abstract class Host {
     return Class.forName(name).getDeclaredConstructor().newInstance();
   }
 
-  /** Runs the second probe without the first. The exit code is 3 if a case fails, because 1 means a crash. */
+  /** Runs the second probe without the first, and tolerates nothing. The exit code is 3 if a case fails, because 1 means a crash. */
   private static void runAlone(Cases second) {
-    var failures = second.failures();
+    var failures = second.failures(false);
     failures.forEach(System.out::println);
     System.out.println(failures.size() + " of " + second.cases.size() + " cases fail");
     System.exit(failures.isEmpty() ? 0 : 3);
@@ -153,7 +164,7 @@ abstract class Host {
           if (word.equals("load") && !probe.serves()) failures.add("a sound input fails");
           if (word.equals("probe")) {
             if (!probe.isSafe()) failures.add("the first probe fails");
-            failures.addAll(second.failures());
+            failures.addAll(second.failures(true));
           }
           failures.add(0, failures.isEmpty() ? "0" : "1");
           peer.getOutputStream().write((String.join("\n", failures) + "\n").getBytes());
