@@ -45,8 +45,9 @@ short-way: ## types fix, init, join, propose and approve on throwaway machines, 
 	@scripts/setup systemd-nspawn:systemd-container slirp4netns:slirp4netns
 	@for scenario in verdicts c web go java advisories; do scripts/try-short-way $$scenario || exit; done
 
-recipes: setup ## runs the probe of each shipped recipe on a vulnerable release (twenty minutes); ONLY="nats-server log4j-core"
+recipes: setup ## runs the probe of each shipped recipe on a vulnerable release, and its boundary probe on a fixed one (an hour); ONLY="nats-server log4j-core"
 	@scripts/check-recipes $$(scripts/build suture)/suture $(CACHE)/recipes $(ONLY)
+	@for script in $(if $(ONLY),,recipes/*/check-boundaries); do $$script $(CACHE)/$${script%/*}-boundaries || exit; done
 
 kernels: ## patches services on the oldest and the newest kernel of the Debian archives, and under their restrictions (some minutes)
 	$(CARGO) build --quiet --release --package suture

@@ -83,7 +83,9 @@ pub(crate) trait Registry: Identifier {
     }
 
     /// Why a step is not even tried.
-    fn obstacle(&self, job: &Job<'_>) -> Option<String>;
+    fn obstacle(&self, _job: &Job<'_>) -> Option<String> {
+        None
+    }
 
     /// The program and the fix for the build pipeline.
     fn request(&self, job: &Job<'_>) -> Result<Subject, Failure>;

@@ -14,7 +14,7 @@ use suture_case::names::VulnerabilityId;
 use suture_case::severity::{Severity, VectorV3, VectorV4};
 
 pub use header::Header;
-pub use link::{FixLink, Review};
+pub use link::{FixLink, Review, mentions};
 pub use location::{FixLocation, Probe};
 pub use order::compare;
 pub use osv::{Import, Package, Standing};
@@ -53,6 +53,8 @@ pub struct Published {
     pub fix_links: Vec<String>,
     /// Its link to the same advisory in the project's repository.
     pub announcement: Option<Review>,
+    /// The keys of the bug reports that it links to.
+    pub bugs: Vec<String>,
 }
 
 impl Published {

@@ -38,6 +38,8 @@ pub struct Options {
     pub below: Vec<Earlier>,
     /// The classes or packages of a jar that have the fix. With none, all changes count.
     pub only: Vec<String>,
+    /// Whether a class that can't be rewritten gets its fixed form when it loads.
+    pub on_load: bool,
     /// What each new field of a class begins with in live objects, by `CLASS.FIELD`.
     pub values: BTreeMap<String, String>,
     /// The patterns that mark critical code.

@@ -15,6 +15,8 @@ import java.lang.ref.WeakReference;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.security.AccessController;
+import java.security.PrivilegedAction;
 import java.util.HashMap;
 import java.util.Locale;
 import java.util.Map;
@@ -43,10 +45,10 @@ final class Link extends ClassValue<MethodHandle> {
     }
 
     static CallSite link(Lookup caller, String name, MethodType type, Object... how) throws Throwable {
-        return new ConstantCallSite(MethodHandles.explicitCastArguments(target(name, type, how).asFixedArity(), type));
+        return new ConstantCallSite(MethodHandles.explicitCastArguments(new Step(name, type, how).take().asFixedArity(), type));
     }
 
-    private static MethodHandle target(String name, MethodType type, Object[] how) throws Throwable {
+    static MethodHandle target(String name, MethodType type, Object[] how) throws Throwable {
         switch ((String) how[0]) {
             case "access":
                 return access(inside(load(how[1])), load(how[2]), (Integer) how[3], name, type);
@@ -104,9 +106,13 @@ final class Link extends ClassValue<MethodHandle> {
         }
     }
 
-    /** Chooses as the JVM does: the nearest class that has the method, or else the most specific interface. */
     @Override
     protected MethodHandle computeValue(Class<?> receiver) {
+        return new Step(null, null, new Object[] {this, receiver}).take();
+    }
+
+    /** Chooses as the JVM does: the nearest class that has the method, or else the most specific interface. */
+    MethodHandle choose(Class<?> receiver) {
         for (Class<?> own = receiver; own != null; own = own.getSuperclass()) {
             MethodHandle found = declared(own);
             if (found != null) {
@@ -251,6 +257,34 @@ final class Link extends ClassValue<MethodHandle> {
 
     static Object take(ThreadLocal<Object[]> pending, int index) {
         return pending.get()[index];
+    }
+
+    /** Makes a link, or without a name chooses a method. A security manager doesn't ask for the rights of the callers. */
+    static final class Step implements PrivilegedAction<MethodHandle> {
+        final String name;
+        final MethodType type;
+        final Object[] how;
+
+        Step(String name, MethodType type, Object[] how) {
+            this.name = name;
+            this.type = type;
+            this.how = how;
+        }
+
+        MethodHandle take() {
+            return System.getSecurityManager() == null ? run() : AccessController.doPrivileged(this);
+        }
+
+        @Override
+        public MethodHandle run() {
+            try {
+                return name == null ? ((Link) how[0]).choose((Class<?>) how[1]) : target(name, type, how);
+            } catch (RuntimeException | Error unchecked) {
+                throw unchecked;
+            } catch (Throwable checked) {
+                throw new BootstrapMethodError(checked);
+            }
+        }
     }
 
     /** Finds the key of an object. Unlike a reference, it costs compiled code no memory. */

@@ -19,6 +19,7 @@ use crate::findings::{Findings, RESTART};
 use crate::jar::{Jar, JarError, is_class, on_class_path};
 use crate::lower::{Lowered, Plan};
 use crate::moved_steps::Copied;
+use crate::on_load::{self, Deferred, OnLoad};
 use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
 use crate::{
@@ -41,6 +42,29 @@ pub struct Input<'i> {
 
 /// Compares two jars. An error comes with the index of its jar.
 pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize, JarError)> {
+    /// A deferred class may need others, such as its subclasses.
+    const ROUNDS_MAX: usize = 3;
+    let mut deferred = Deferred::new();
+    let (plain, classes) = compare_without(input, options, &deferred)?;
+    let mut refusals = plain.report.refusals.clone();
+    for _ in 0..ROUNDS_MAX {
+        if !options.on_load || refusals.is_empty() || !on_load::defer(&mut deferred, &refusals, &classes) {
+            break;
+        }
+        match compare_without(input, options, &deferred)?.0 {
+            Comparison { delta: None, report } => refusals = report.refusals,
+            comparison => return Ok(comparison),
+        }
+    }
+    Ok(plain)
+}
+
+/// Also returns the names of the old classes.
+fn compare_without(
+    input: Input<'_>,
+    options: &Options,
+    deferred: &Deferred,
+) -> Result<(Comparison, BTreeSet<String>), (usize, JarError)> {
     let open = |side: usize| {
         let jar = Jar::open(input.jars[side], input.jars[side].len() as u64)?;
         classes(&jar).map(|classes| (jar, classes))
@@ -56,9 +80,11 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
             "the two jars have no class in common",
             "compare two versions of one jar",
         );
-        return Ok(refused(Report::default(), findings));
+        return Ok((refused(Report::default(), findings), BTreeSet::new()));
     }
     let mut new = chosen(&old, new, &mut findings);
+    let names = old.keys().cloned().collect();
+    let on_load = OnLoad::take(deferred, &mut old, &new, &mut findings);
     enums::keep_constants(&old, &mut new, &mut findings);
     let builds = [(&old_jar, &options.names.0), (&new_jar, &options.names.1)].map(|(jar, name)| BuildRef {
         build_id: jar.build_id(),
@@ -87,8 +113,9 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     let (renaming, copied) = renaming(&old, &new, &suffix, &mut findings);
     let versions = Versions::new(old, renaming.apply(&new).map_err(unwritable)?, &library);
     let releases = [&old_jar, &new_jar].map(|jar| jar.maven_record()?.remove("version"));
-    let initialisers =
+    let mut initialisers =
         shapes::check(&versions, releases[0].as_deref().zip(releases[1].as_deref()), &mut findings);
+    initialisers.extend(on_load.names().cloned());
     let plan = Plan {
         versions: &versions,
         options,
@@ -105,6 +132,7 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     linkage::check([&old_jar, &new_jar], &versions, &mut findings);
     let results = state::check(&versions, &plan.starts, &mut findings);
     let mut lowered = lower::lower(&plan, &mut findings);
+    on_load.complete(&versions, &mut lowered).map_err(unwritable)?;
     stacking::cover_bases(&versions, &builds[0], &mut lowered, &mut findings);
     let mut report = report::describe(&versions, &lowered, &mut findings);
     add_waiting_hosts(&versions, &mut lowered, &findings);
@@ -120,20 +148,20 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
         );
     }
     if !findings.refusals.is_empty() {
-        return Ok(refused(report, findings));
+        return Ok((refused(report, findings), names));
     }
     report.verdict = Verdict::Hot;
     report.reasons = vec!["each changed class keeps its members, and gets new bodies".to_owned()];
     let conditions = findings.take_conditions();
     report::describe_conditions(&conditions, &mut report, &mut findings);
     report.notes = findings.notes.into_iter().collect();
-    let mut delta =
-        emit::delta(&versions, lowered, conditions, builds, report.clone(), options).map_err(unwritable)?;
+    let mut delta = emit::delta((&versions, &on_load), lowered, conditions, builds, report.clone(), options)
+        .map_err(unwritable)?;
     let lists = [(contents::SECTION, Contents::of_jar(&old_jar).write()), (state::SECTION, results)];
     for (name, list) in lists.into_iter().filter(|(_, list)| !list.is_empty()) {
         emit::store(&mut delta.sections, &mut delta.symbols, name.to_owned(), list);
     }
-    Ok(Comparison { report, delta: Some(delta) })
+    Ok((Comparison { report, delta: Some(delta) }, names))
 }
 
 /// A JVM stops new calls only in the methods of hosts, so a class whose calls a switch waits for becomes one.

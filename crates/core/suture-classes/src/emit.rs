@@ -9,6 +9,7 @@ use suture_delta::model::{BuildRef, Hooks, Meta, SCHEMA_JVM, Section, SectionKin
 use suture_delta::{Delta, Report};
 
 use crate::lower::Lowered;
+use crate::on_load::OnLoad;
 use crate::versions::{Versions, lineage};
 
 /// Adds a section, and returns its symbol.
@@ -32,7 +33,7 @@ pub(crate) fn store(
 }
 
 pub(crate) fn delta(
-    versions: &Versions<'_>,
+    (versions, on_load): (&Versions<'_>, &OnLoad),
     lowered: Lowered,
     conditions: Vec<Condition>,
     [old, new]: [BuildRef; 2],
@@ -60,7 +61,11 @@ pub(crate) fn delta(
         };
         hosts.push(HostClass {
             name: shown(&name),
-            old: store_class("old", &name, versions.old[&name].file.clone().write()?),
+            old: store_class(
+                "old",
+                &name,
+                on_load.originals.get(&name).unwrap_or(&versions.old[&name]).file.clone().write()?,
+            ),
             new: store_class("new", &name, bytes),
             after_load: those(&|supertypes| supertypes.contains(&name)),
             after_link: those(&|supertypes| supertypes.iter().any(is_below)),

@@ -60,14 +60,17 @@ pub fn changed_constants(twin: &Files, fixed: &Files) -> Vec<String> {
     pairs.flat_map(of_class).map(|field| shown(&field.name)).collect()
 }
 
-/// The source files and resources in which two releases differ.
+/// The source files and resources in which two releases differ, apart from stamps and documents.
 pub fn changed_sources([old, new]: [&Jar<&[u8]>; 2]) -> BTreeSet<String> {
     let paths = old.names().chain(new.names());
     let differing = paths.filter(|path| !is_description(path) && old.summary(path) != new.summary(path));
     let source = |path: &str| match [old, new].map(|jar| Class::read(&jar.read(path).ok()?).ok()) {
         [Some(old), Some(new)] if differs_only_in_lines([&old, &new]) => None,
         [Some(class), _] | [_, Some(class)] if is_class(path) => Some(names::file(&class)),
-        _ => Some(path.to_owned()),
+        _ => {
+            let sides = [old, new].map(|jar| jar.read(path).unwrap_or_default());
+            (!crate::is_stamp_or_document(path, sides.each_ref().map(Vec::as_slice))).then(|| path.to_owned())
+        }
     };
     differing.filter_map(source).collect()
 }
@@ -124,7 +127,7 @@ fn class(files: [&[u8]; 3]) -> Result<Vec<u8>, String> {
     file.write().map_err(|error| error.to_string())
 }
 
-fn differs_only_in_lines(sides: [&Class; 2]) -> bool {
+pub(crate) fn differs_only_in_lines(sides: [&Class; 2]) -> bool {
     let [old, new] = sides.map(|class| {
         let file = &class.file;
         let attributes =

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A JVM lets a loaded class get new bodies, and nothing else. So the *host* keeps its members, and what the fix adds goes
-//! into a *companion* class.
+//! into a *companion* class. Only `on_load` gives a class another shape, before the JVM has loaded it.
 //!
 //! `state`, `removed`, `moved_steps`, `coroutines` and `linkage` find what only a process can decide, and give the delta its *conditions*.
 //! `contents`, `successors` and `state::callers` fit a finished delta to one process.
@@ -37,6 +37,7 @@ mod lower;
 mod moved_steps;
 mod names;
 mod numbered;
+mod on_load;
 pub mod reach;
 mod removed;
 mod renaming;
@@ -54,5 +55,6 @@ pub use closed_jar::closed_jar_conditions;
 pub use compare::{Input, compare};
 pub use contents::Contents;
 pub use linkage::link_conditions;
+pub use resources::is_stamp_or_document;
 pub use state::ChangedResults;
 pub use successors::with_fresh_names;

@@ -174,6 +174,8 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
         old.iter().flat_map(types).map(package).filter(|name| !name.starts_with("java/")).collect();
     let known_types: BTreeSet<_> = old.iter().flat_map(types).collect();
     let (contents, mut all) = (Contents::of(delta), BTreeMap::new());
+    // The runtime in the deltas of earlier releases needs the rights of its callers too.
+    let is_privileged = new.keys().any(|name| name.ends_with("$Link$Step"));
     for class in new.values() {
         let function = names::class(class.name.split(SUFFIX_START).next().unwrap_or_default());
         let mut refuse = |fact: Fact, why: String| {
@@ -189,8 +191,8 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
         }
         if class.name.ends_with("$Bridges") {
             refuse(
-                Fact::SecurityManager,
-                "links its new code by reflection, which a security manager may forbid".to_owned(),
+                if is_privileged { Fact::ReflectionForbidden } else { Fact::SecurityManager },
+                "links its new code by reflection, which its security manager forbids".to_owned(),
             );
         }
         let java = class.file.version.0.saturating_sub(VERSION_OFFSET);
@@ -205,6 +207,10 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
             classes.hosts.iter().any(|host| host.name == shown(&class.name) && !host.after_load.is_empty());
         let inside = inside.chain(is_extended.then_some(&*class.name));
         for name in outside.filter(|name| !new.contains_key(*name)).chain(inside) {
+            // The check would load the old form.
+            if classes.on_load().any(|own| own == shown(name)) {
+                continue;
+            }
             refuse(
                 Fact::LacksClass(shown(name)),
                 format!("uses {}, which the process doesn't have", names::class(name)),
@@ -216,6 +222,7 @@ pub fn link_conditions(delta: &Delta) -> Vec<Condition> {
                 || used.owner.starts_with("java/lang/invoke/")
                 || new.get(&used.owner).is_some_and(|owner| {
                     owner.access_of(&used.name, &used.descriptor).is_some()
+                        || classes.on_load().any(|own| own == shown(&owner.name))
                         || old.iter().all(|host| host.name != owner.name)
                 });
             if !is_settled {

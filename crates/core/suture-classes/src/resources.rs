@@ -19,6 +19,8 @@ const LOCAL_STRINGS: &str = "/LocalStrings.properties";
 const STAMPS: [&str; 6] = ["version", "versions", "serverinfo", "build", "build-info", "git"];
 const STAMP_KEYS: [&str; 9] =
     ["version", "commit", "revision", "built", "build", "date", "timestamp", "server.info", "server.number"];
+const DOCUMENTS: [&str; 8] =
+    ["changelog", "changes", "license", "news", "notice", "overview", "package", "readme"];
 
 /// The messages of resource bundles that a fix adds or changes.
 #[derive(Default)]
@@ -110,6 +112,12 @@ pub(crate) fn carry(
     Messages { table: encoded(&table.join("\x01")), ..messages }
 }
 
+/// Whether the change of a file can't be a part of a fix. A missing file is empty.
+pub fn is_stamp_or_document(path: &str, sides: [&[u8]; 2]) -> bool {
+    is_documentation(path)
+        || path.ends_with(PROPERTIES) && is_stamp(path, sides.map(properties::parse).each_ref())
+}
+
 fn is_stamp(path: &str, [old, new]: [&BTreeMap<String, String>; 2]) -> bool {
     let name = path.strip_suffix(PROPERTIES).unwrap_or_default().to_ascii_lowercase();
     let mut changed = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
@@ -120,7 +128,13 @@ fn is_stamp(path: &str, [old, new]: [&BTreeMap<String, String>; 2]) -> bool {
 /// Notices, Tomcat's descriptions for JMX, and the schemas from which Kafka's build has generated classes.
 fn is_documentation(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
-    ["NOTICE", "LICENSE", "README", "mbeans-descriptors.xml"].iter().any(|start| name.starts_with(start))
+    let (stem, end) = name.split_once('.').unwrap_or((name, "txt"));
+    let is_text = ["txt", "md", "html"].contains(&end);
+    end != "java"
+        && ["NOTICE", "LICENSE", "README", "mbeans-descriptors.xml"]
+            .iter()
+            .any(|start| name.starts_with(start))
+        || is_text && DOCUMENTS.iter().any(|own| stem.eq_ignore_ascii_case(own))
         || path.starts_with("common/message/") && name.strip_suffix(".json").is_some()
 }
 

@@ -47,6 +47,10 @@ pub enum Fact {
     NamedModule,
     /// A security manager is installed.
     SecurityManager,
+    /// It forbids reflection even to privileged code.
+    ReflectionForbidden,
+    /// The class is loaded in its old form. A host with this condition has another shape than that.
+    Loaded(String),
     /// The JVM is older than this version of Java.
     JavaBefore(u16),
     /// A loader of the jar doesn't find the class.
@@ -85,4 +89,14 @@ pub struct AddedClass {
     pub content: u32,
     /// Whether it has a supertype in the old jar.
     pub extends_old: bool,
+}
+
+impl Classes {
+    /// The hosts that can only be patched when they load.
+    pub fn on_load(&self) -> impl Iterator<Item = &str> {
+        self.conditions.iter().filter_map(|condition| match &condition.facts[..] {
+            [Fact::Loaded(class)] => Some(class.as_str()),
+            _ => None,
+        })
+    }
 }

@@ -28,5 +28,7 @@ pub const SCHEMA_JVM: u32 = 11;
 pub const SCHEMA_SCHEDULER: u32 = 12;
 /// The version of a delta that describes what old code may have left in a process.
 pub const SCHEMA_OLD_STATE: u32 = 13;
+/// The version of a delta that gives classes another shape when they load.
+pub const SCHEMA_ON_LOAD: u32 = 14;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_OLD_STATE;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_ON_LOAD;

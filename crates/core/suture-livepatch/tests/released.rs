@@ -60,6 +60,13 @@ fn a_stored_delta_of_a_jar_keeps_its_conditions() {
 }
 
 #[test]
+fn a_stored_delta_of_a_jar_keeps_the_classes_that_are_fixed_on_load() {
+    let delta = format::read(include_bytes!("../../../../fixtures/released/jar-on-load.delta")).unwrap();
+    assert_eq!(delta.meta.schema, 14);
+    assert!(delta.meta.kind.classes().unwrap().on_load().eq(["Mode"]), "{:?}", delta.meta);
+}
+
+#[test]
 fn a_stored_delta_of_go_keeps_the_packages_that_plugins_may_copy() {
     let delta = format::read(include_bytes!("../../../../fixtures/released/go-plugins.delta")).unwrap();
     let plugins = delta.meta.kind.go().unwrap().plugins.as_ref().unwrap();

@@ -33,6 +33,7 @@ struct Entry {
     package: Package,
     /// `None` stands for a part of the fix that can't be found.
     commits: Vec<Option<FixLink>>,
+    bugs: Vec<String>,
     announcement: Option<Review>,
     blames_toolchain: bool,
 }
@@ -123,7 +124,13 @@ impl Advisories {
             let entry = Entry {
                 advisory: advisory.id.clone(),
                 ids: ids.clone(),
-                commits: advisory.fix_links.iter().map(|url| FixLink::of(url, &package.name)).collect(),
+                commits: advisory
+                    .fix_links
+                    .iter()
+                    .filter_map(|url| FixLink::of(url, &package.name))
+                    .map(Some)
+                    .collect(),
+                bugs: advisory.bugs.clone(),
                 package,
                 announcement: advisory.announcement.clone(),
                 blames_toolchain: advisory.blames_toolchain,
@@ -379,11 +386,13 @@ impl<'a> History<'a> {
                 FixLink::Review(review) => review.to_string(),
             })
         });
+        let names = self.entries[id].iter().flat_map(|entry| entry.ids.iter().chain(&entry.bugs));
         FixLocation {
             is_probed: false,
             probe: None,
             takes_unconfirmed: false,
             commits,
+            names: names.filter(|_| self.ecosystem == "Maven").cloned().collect(),
             recipe: self.advisories.recipe(id, from).filter(|recipe| recipe.not_affected.is_none()).cloned(),
             version,
             release: is_sound.then_some(release),

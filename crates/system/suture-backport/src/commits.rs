@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use suture_advisory::incoming::{FixLink, Review};
+use suture_advisory::incoming::{FixLink, Review, mentions};
 use suture_advisory::recipe::{Commit, is_inner_path};
+
+use suture_classes::is_stamp_or_document;
 
 use super::git::{Git, History};
 use suture_builder::PortError;
@@ -61,27 +63,46 @@ impl Repositories {
 
     /// The commits of these links that are in the history of the `fixed` release, and those that only other releases have.
     /// Anybody can make a commit that has an address in a project's repository, so all others are left out.
+    /// So is a link that can't be followed, unless no other can.
     pub(super) fn resolve(&mut self, links: &[FixLink], fixed: &str) -> Result<[Vec<Commit>; 2], PortError> {
-        let ([mut inside, mut outside], mut seen) = ([Vec::new(), Vec::new()], BTreeSet::new());
+        let ([mut inside, mut outside], mut seen, mut failure) =
+            ([Vec::new(), Vec::new()], BTreeSet::new(), None);
         for link in links {
-            match link {
-                FixLink::Review(review) => inside.extend(self.merging(review, fixed)?),
-                // A pseudo-version of Go ends with its commit.
-                FixLink::Commit(commit) if fixed.ends_with(&commit.hash[..12]) => inside.push(commit.clone()),
-                FixLink::Commit(commit) => {
-                    let history = self.history(&commit.repository, commit, fixed)?;
-                    if history.iter().any(|(hash, _)| *hash == commit.hash) {
-                        inside.push(commit.clone());
-                    } else if self.is_released(commit)? {
-                        outside.push(commit.clone());
-                    }
-                }
-            }
+            let result = match link {
+                FixLink::Review(review) => self.merging(review, fixed).map(|commits| inside.extend(commits)),
+                FixLink::Commit(commit) => self.is_before(commit, fixed).map(|place| match place {
+                    Some(true) => inside.push(commit.clone()),
+                    Some(false) => outside.push(commit.clone()),
+                    None => {}
+                }),
+            };
+            failure = failure.or(result.err());
+        }
+        if let Some(failure) = failure.filter(|_| inside.is_empty() && outside.is_empty()) {
+            return Err(failure);
         }
         for commits in [&mut inside, &mut outside] {
             commits.retain(|commit| seen.insert(commit.hash.clone()));
         }
         Ok([inside, outside])
+    }
+
+    /// Whether a commit is in the history of the `fixed` release. `None` if no release has it.
+    fn is_before(&mut self, commit: &Commit, fixed: &str) -> Result<Option<bool>, PortError> {
+        // A pseudo-version of Go ends with its commit.
+        let is_inside = fixed.ends_with(&commit.hash[..12])
+            || self.history(&commit.repository, commit, fixed)?.iter().any(|(hash, _)| *hash == commit.hash);
+        Ok((is_inside || self.is_released(commit)?).then_some(is_inside))
+    }
+
+    /// The commits before the `fixed` release whose messages have one of these ids.
+    pub(super) fn naming(&mut self, repository: &str, ids: &BTreeSet<String>, fixed: &str) -> Vec<FixLink> {
+        let history = self.history(repository, &repository, fixed).into_iter().flatten();
+        let found = history.filter(|(_, message)| ids.iter().any(|id| mentions(message, id)));
+        found
+            .flat_map(|(hash, _)| format!("{repository}/commit/{hash}").try_into())
+            .map(FixLink::Commit)
+            .collect()
     }
 
     fn history(&mut self, repository: &str, link: &dyn ToString, fixed: &str) -> Result<&History, PortError> {
@@ -190,7 +211,10 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
     for (path, sides) in changes {
         let inner = root.as_ref().and_then(|root| path.strip_prefix(root).ok());
         let is_published = inner.is_some_and(has);
-        if is_test(&path) || is_aside(&path) && !(is_code(&path) && is_published) {
+        let texts = sides.each_ref().map(|side| side.as_deref().unwrap_or_default());
+        let is_idle =
+            is_test(&path) || !is_code(&path) && is_stamp_or_document(&path.to_string_lossy(), texts);
+        if is_idle || is_aside(&path) && !(is_code(&path) && is_published) {
             continue;
         }
         // Requirements are not ported, and a missing file may belong to a nested module.
@@ -236,7 +260,7 @@ mod tests {
             let changes = ["core/main/org/Gate.java", other].map(|path| (path.into(), sides.clone()));
             located(changes.into(), &[tree.path()]).map(|found| found.len()).ok()
         };
-        assert_eq!(["core/test/org/GateTest.java", "NEWS.md"].map(with), [Some(1); 2]);
+        assert_eq!(["core/test/org/GateTest.java", "NEWS.md", "CHANGES.txt"].map(with), [Some(1); 3]);
         assert_eq!(with("core/main/org/doc/Page.java"), Some(2));
         assert_eq!(["web/main/org/Web.java", "core/pom.xml", "core/main/go.mod"].map(with), [None; 3]);
     }

@@ -24,7 +24,7 @@ use crate::port::{Port, take_of};
 use crate::text::Merges;
 use crate::{FixState, Ports, Trial, reason};
 use suture_builder::changes::{Changes, TestFile, Upstream as _, differing};
-use suture_builder::maven::rebuild::{Rebuilder, diff};
+use suture_builder::maven::rebuild::{Beside, Rebuilder, diff};
 use suture_builder::maven::sources::Sources;
 use suture_builder::maven::{Coordinates, junit};
 use suture_builder::test_run::Outcomes;
@@ -54,6 +54,7 @@ struct Fix {
     tests: Vec<Test>,
     missing: Vec<Missing>,
     draft: Option<Take>,
+    is_misplaced: bool,
 }
 
 /// The fixes of one jar.
@@ -75,21 +76,31 @@ impl JarFixes {
     pub fn fetch(
         coordinates: Coordinates,
         running: Option<Vec<u8>>,
+        beside: Beside,
         locations: &[FixLocation],
         on_step: &mut dyn FnMut(&str),
     ) -> Result<Self, BuildError> {
         on_step(&format!("fetching the sources of {coordinates}"));
         let (mut rebuilder, mut git) = (Rebuilder::new(coordinates, running)?, Repositories::default());
+        rebuilder.beside = Some(beside);
         let (sources, mut options, mut fixes) = (&mut rebuilder.sources, Vec::new(), Vec::new());
         let (mut releases, mut suites, mut published) = (BTreeMap::new(), Vec::new(), Published::default());
         for fix in locations {
             let picked = match (&fix.recipe, &fix.release) {
                 (Some(recipe), _) => Some(Port::new(sources)?.of_recipe(recipe, &mut git)),
-                (None, Some(release)) if !fix.commits.is_empty() => {
-                    Some(Port::new(sources)?.of_commits(&fix.commits, release, &mut git))
+                (None, Some(release)) => {
+                    let mut links = fix.commits.clone();
+                    if let Some(repository) =
+                        links.is_empty().then(|| sources.repository()).transpose()?.flatten()
+                    {
+                        links = git.naming(&repository, &fix.names, release);
+                    }
+                    let port = (!links.is_empty()).then(|| Port::new(sources)).transpose()?;
+                    port.map(|port| port.of_commits(&links, release, &mut git))
                 }
                 _ => None,
             };
+            let is_misplaced = matches!(picked, Some(Err(BuildError::Port(PortError::Misplaced { .. }))));
             let (picked, mut tests) = (picked.map(tolerated).transpose()?, Vec::new());
             for file in picked.iter().flatten().flat_map(|port| &port.tests) {
                 let (package, names) = junit::changed_tests(file).unwrap_or_default();
@@ -101,7 +112,7 @@ impl JarFixes {
             let picked = picked.map(|port| port.map(|port| port.changes));
             let (reference, mut results, mut draft) =
                 (tolerated(Reference::new(sources, &mut published, fix))?, Vec::new(), None);
-            if let Some(release) = fix.release.as_ref().filter(|_| fix.recipe.is_none()) {
+            if let Some(release) = fix.release.as_ref().filter(|_| fix.recipe.is_none() && !is_misplaced) {
                 if !releases.contains_key(release) {
                     on_step(&format!("fetching the sources of {release}"));
                     releases
@@ -125,6 +136,7 @@ impl JarFixes {
                 tests,
                 missing,
                 draft,
+                is_misplaced,
             });
             let ports = results.into_iter().flatten().filter(|changes| !changes.is_empty());
             options.push(ports.map(|changes| Candidate { changes, options: fix.options() }).collect());
@@ -207,7 +219,9 @@ fn merged(
     let mut all = Changes::new();
     for (file, sides @ [old, new]) in trial.iter().flat_map(|number| &candidates[*number].changes) {
         let [_, ours] = all.entry(file.clone()).or_insert_with(|| sides.clone());
-        *ours = merges.merge([ours, old, new])?.ok_or_else(|| PortError::conflict(file, "another fix"))?;
+        *ours = merges
+            .merge_file(file, [ours, old, new])?
+            .ok_or_else(|| PortError::conflict(file, "another fix"))?;
     }
     Ok(all)
 }
@@ -353,6 +367,10 @@ impl Ports for JarFixes {
         };
         let names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
         self.rebuilder.test(&jar, &self.suites[tests[0].suite], &names, deadline)
+    }
+
+    fn is_misplaced(&self, fix: usize) -> bool {
+        self.fixes[fix].is_misplaced
     }
 
     fn lacks_source(&self, fix: usize) -> bool {

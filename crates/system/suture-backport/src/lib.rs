@@ -149,6 +149,10 @@ pub trait Ports {
     ) -> Result<Outcomes, BuildError>;
     /// Whether a source of a fix was missing for a reason that may pass, such as a failed download.
     fn lacks_source(&self, fix: usize) -> bool;
+    /// Whether a linked commit shows that the release which the advisory names lacks the fix.
+    fn is_misplaced(&self, _fix: usize) -> bool {
+        false
+    }
     /// The state of each fix, after the last trial.
     fn states(&self) -> Vec<FixState>;
     /// The smallest change of upstream that is known to contain a fix, as the start of a recipe.

@@ -6,7 +6,7 @@ use suture_advisory::incoming::FixLink;
 use suture_advisory::recipe::{FilePart, Recipe, Releases, Take};
 
 use super::commits::{self, Repositories};
-use super::text::{Merges, keeps_code, with_hunks};
+use super::text::{Merges, keeps_code, statements, with_hunks};
 use suture_builder::changes::{Changes, Content, TestFile, Upstream, differing, read};
 use suture_builder::{BuildError, PortError};
 
@@ -38,7 +38,7 @@ pub(crate) struct Port<'a> {
 
 impl<'a> Port<'a> {
     pub(crate) fn new(upstream: &'a mut dyn Upstream) -> Result<Self, BuildError> {
-        Self::merging(upstream, |_, sides| Merges::default().merge(sides))
+        Self::merging(upstream, |file, sides| Merges::default().merge_file(file, sides))
     }
 
     pub(crate) fn merging(upstream: &'a mut dyn Upstream, merge: Merge) -> Result<Self, BuildError> {
@@ -112,6 +112,7 @@ impl<'a> Port<'a> {
             let tests = fetched.tests(&[&self.running]);
             match self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed) {
                 Err(error) if inside.contains(commit) => return Err(error),
+                Err(_) if matches!(outcome, Err(BuildError::Port(PortError::Misplaced { .. }))) => {}
                 Err(error) => outcome = outcome.or(Err(error)),
                 Ok(()) => {
                     self.tests.extend(tests);
@@ -133,12 +134,19 @@ impl<'a> Port<'a> {
         for (file, [old, new]) in &mut changes {
             let released = read(&fixed, file);
             let merged = Merges::default().merge([&released, old, new])?;
+            // A release has a change that can be taken out of it.
+            if merged.is_none() && statements::merge(file, [&released, new, old])?.is_some() {
+                continue;
+            }
             if merged.is_none() && keeps_code([&released, old, new]) {
                 *new = released;
             } else if merged != Some(released) {
-                return Err(
-                    PortError::Unreleased { origin: origin.to_owned(), version: version.to_owned() }.into()
-                );
+                let (origin, version) = (origin.to_owned(), version.to_owned());
+                return Err(match merged {
+                    Some(_) => PortError::Misplaced { origin, version },
+                    None => PortError::Unreleased { origin, version },
+                }
+                .into());
             }
         }
         self.merge(changes, origin)

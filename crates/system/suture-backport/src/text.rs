@@ -1,7 +1,10 @@
 //! Merges and selects the changes of one source file.
 
+pub(crate) mod statements;
+
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
+use std::path::Path;
 
 use suture_builder::BuildError;
 use suture_builder::changes::Content;
@@ -12,6 +15,15 @@ use suture_builder::patch;
 pub(crate) struct Merges(BTreeMap<[Content; 3], Content>);
 
 impl Merges {
+    /// The same as [`Self::merge`], but in Java another layout is no conflict.
+    pub(crate) fn merge_file(
+        &mut self,
+        file: &Path,
+        sides: [&Content; 3],
+    ) -> Result<Option<Content>, BuildError> {
+        self.merge(sides)?.map_or_else(|| statements::merge(file, sides), |merged| Ok(Some(merged)))
+    }
+
     /// Merges the change from the second file to the third into the first. `None` if they conflict.
     pub(crate) fn merge(
         &mut self,

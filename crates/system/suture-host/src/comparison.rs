@@ -162,6 +162,7 @@ pub fn options(
         below: bases.iter().map(|path| earlier(path)).collect::<Result<_, _>>()?,
         marks,
         only: choices.classes.clone(),
+        on_load: choices.on_load,
         values: if choices.rewrite.is_some() { BTreeMap::new() } else { values },
         notes: choices.rewrite.clone().unwrap_or_default(),
         unredirected: choices.unredirected.iter().cloned().collect(),

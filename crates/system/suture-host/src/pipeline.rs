@@ -62,6 +62,9 @@ pub struct Ported {
     pub review: Option<PortReview>,
     /// Whether it stays open for a reason that may pass, such as a failed download.
     pub may_be_transient: bool,
+    /// Whether the release that its advisory names lacks it.
+    #[serde(default)]
+    pub is_misplaced: bool,
     /// The old functions in which a goroutine may stay without lacking this fix.
     #[serde(default)]
     pub unrelated: BTreeSet<String>,

@@ -59,7 +59,15 @@ fn choose(jvm: &Jvm, loader: Object, name: &str, is_loaded: bool, bytes: &[u8]) 
         ))),
     };
     match prepared {
-        Ok(()) => patched,
+        Ok(()) => {
+            if !is_loaded && patch.reshapes(name) {
+                STATE.with(|state| {
+                    state.lasting.retain(|other| other.id != patch.id);
+                    state.lasting.push(patch.clone());
+                });
+            }
+            patched
+        }
         Err(Some(refusal)) if is_switch => {
             STATE
                 .with(|state| state.switching.iter_mut().for_each(|own| own.refusal = Some(refusal.clone())));

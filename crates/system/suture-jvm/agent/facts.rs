@@ -42,8 +42,11 @@ impl<'f> Facts<'f> {
 
     /// The chosen conditions that hold. The heap is searched once at most, and only if all other facts leave a condition open.
     pub fn holding(&self, is_chosen: &dyn Fn(usize, &Condition) -> bool) -> Vec<Holding> {
-        let all = self.patch.conditions.iter().enumerate();
+        let mut all: Vec<_> = self.patch.conditions.iter().enumerate().collect();
+        // The other checks may load classes.
+        all.sort_by_key(|(_, condition)| condition.unloaded().is_some());
         let open: Vec<_> = all
+            .into_iter()
             .filter(|(index, condition)| {
                 is_chosen(*index, condition) && condition.facts.iter().all(|fact| self.may_hold(fact))
             })
@@ -82,13 +85,22 @@ impl<'f> Facts<'f> {
                 self.classes.contains_key(name) && self.subtypes(name).any(|(name, _)| is_proxy(name))
             }
             Fact::NamedModule => self.loaders().any(|loader| {
-                self.patch
-                    .hosts
-                    .iter()
-                    .find_map(|host| jvm.load(loader, &host.name).ok())
-                    .is_some_and(|class| jvm.is_in_named_module(class))
+                self.patch.hosts.iter().find_map(|host| {
+                    if self.patch.reshapes(&host.name) {
+                        Some(jvm.has_named_module(loader, &host.name))
+                    } else {
+                        jvm.load(loader, &host.name).ok().map(|class| jvm.is_in_named_module(class))
+                    }
+                }) == Some(true)
             }),
             Fact::SecurityManager => jvm.has_security_manager(),
+            Fact::ReflectionForbidden => jvm.forbids_reflection(),
+            Fact::Loaded(name) => {
+                let is_reshaped = STATE.with(|state| state.lasting.iter().any(|patch| patch.reshapes(name)));
+                !is_reshaped
+                    && (self.classes.contains_key(name)
+                        || self.loaders().any(|loader| jvm.find_loaded(loader, name).is_some()))
+            }
             Fact::JavaBefore(version) => jvm.java_version() < *version,
             Fact::LacksClass(name) => self.loaders().any(|loader| {
                 jvm.load(loader, name).is_err_and(|why| why.starts_with("java.lang.ClassNotFoundException"))
@@ -110,6 +122,13 @@ impl<'f> Facts<'f> {
             Fact::OfOtherPatches => false,
             // The caller chooses the conditions of a revert.
             Fact::Reverting | Fact::Unknown => true,
+        }
+    }
+
+    /// Waits for each thread that is loading a host with another shape, so that it counts as loaded afterwards.
+    pub fn await_loads(&self) {
+        for name in self.patch.conditions.iter().filter_map(Condition::unloaded) {
+            self.loaders().for_each(|loader| self.jvm.await_load(loader, name));
         }
     }
 

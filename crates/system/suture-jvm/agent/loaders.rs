@@ -19,6 +19,7 @@ pub fn is_unfit(jvm: &Jvm, loader: Object, patch: &Patch) -> bool {
         [Fact::OtherLoader(class)] => jvm.parent(loader).is_some_and(|parent| jvm.has_file(parent, class)),
         [Fact::NamedModule] => patch.hosts.iter().any(|host| jvm.has_named_module(loader, &host.name)),
         [Fact::SecurityManager] => jvm.has_security_manager(),
+        [Fact::ReflectionForbidden] => jvm.forbids_reflection(),
         _ => false,
     })
 }

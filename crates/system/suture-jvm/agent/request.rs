@@ -47,6 +47,17 @@ pub struct Patch {
     pub conditions: Vec<Condition>,
 }
 
+impl Patch {
+    /// Whether a host has another shape than in the old jar.
+    pub fn reshapes(&self, host: &str) -> bool {
+        self.conditions.iter().any(|condition| condition.unloaded() == Some(host))
+    }
+
+    pub fn reshapes_any(&self) -> bool {
+        self.conditions.iter().any(|condition| condition.unloaded().is_some())
+    }
+}
+
 /// As in `suture-delta/src/jvm.rs`.
 pub struct Condition {
     pub text: String,
@@ -61,6 +72,8 @@ pub enum Fact {
     Proxy(String),
     NamedModule,
     SecurityManager,
+    ReflectionForbidden,
+    Loaded(String),
     JavaBefore(u32),
     LacksClass(String),
     LacksMember(String, String, String),
@@ -84,7 +97,10 @@ impl Condition {
                 "running" => Fact::Running(next(), next()),
                 "proxy" => Fact::Proxy(next()),
                 "named-module" => Fact::NamedModule,
-                "security-manager" => Fact::SecurityManager,
+                "security-manager" => {
+                    if next() == "forbids" { Fact::ReflectionForbidden } else { Fact::SecurityManager }
+                }
+                "loaded" => Fact::Loaded(next()),
                 "java-before" => next().parse().map_or(Fact::Unknown, Fact::JavaBefore),
                 "lacks-class" => Fact::LacksClass(next()),
                 "lacks-member" => Fact::LacksMember(next(), next(), next()),
@@ -125,6 +141,11 @@ impl Condition {
     /// Whether it is checked when the patch is switched off, instead of on.
     pub fn is_for_revert(&self) -> bool {
         matches!(self.facts[..], [Fact::Reverting, ..])
+    }
+
+    /// The class that must not be loaded.
+    pub fn unloaded(&self) -> Option<&str> {
+        if let [Fact::Loaded(class)] = &self.facts[..] { Some(class) } else { None }
     }
 
     pub fn is_about_proxy(&self) -> bool {

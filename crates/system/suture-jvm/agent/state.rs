@@ -27,6 +27,7 @@ pub static STATE: Lock<State> = Lock::new(State {
     unfit: BTreeSet::new(),
     reflected: BTreeSet::new(),
     leaving: Vec::new(),
+    lasting: Vec::new(),
     is_redefined: false,
     record: None,
     pipe: None,
@@ -53,6 +54,8 @@ pub struct State {
     pub reflected: BTreeSet<String>,
     /// During a switch, the patches whose hosts may get their old files back.
     pub leaving: Vec<Arc<Patch>>,
+    /// The patches that have given a loaded class another shape. All such hosts of theirs stay when they are off.
+    pub lasting: Vec<Arc<Patch>>,
     /// Whether another agent has redefined a host since the hosts were read.
     pub is_redefined: bool,
     record: Option<i32>,
@@ -102,9 +105,10 @@ impl Round {
 }
 
 impl State {
-    /// The topmost patch that is on for a class, and the index of the host.
+    /// The topmost patch that is on for a class or has changed its shape, and the index of the host.
     pub fn host(&self, name: &str) -> Option<(Arc<Patch>, usize)> {
-        self.round.on.iter().rev().find_map(|patch| {
+        let lasting = self.lasting.iter().filter(|patch| patch.reshapes(name));
+        lasting.chain(&self.round.on).rev().find_map(|patch| {
             patch.hosts.iter().position(|host| host.name == name).map(|index| (patch.clone(), index))
         })
     }

@@ -7,6 +7,9 @@ use alloc::vec::Vec;
 use core::mem;
 use core::sync::atomic::{AtomicBool, Ordering};
 
+use suture_classfile::shown;
+
+use crate::facts::Facts;
 use crate::jvm::{Jvm, OPERATES, SWITCHES};
 use crate::request::{Change, Condition, Patch};
 use crate::state::{Round, STATE, State, Switching};
@@ -84,12 +87,19 @@ fn switch_to(jvm: &Jvm, on: &[Arc<Patch>], commit: impl FnOnce(&mut State)) -> R
     let were_on = STATE.with(|state| state.round.on.clone());
     let entering = || on.iter().filter(|patch| lacks(&were_on, patch));
     let leaving = were_on.iter().filter(|patch| lacks(on, patch));
+    let lasting = STATE.with(|state| state.lasting.clone());
+    for patch in entering() {
+        let is_lost = |name: &str| !patch.reshapes(name) && lasting.iter().any(|other| other.reshapes(name));
+        if let Some(host) = patch.hosts.iter().find(|host| is_lost(&host.name)) {
+            return Err(format!("foreign-code an earlier patch has given {} another shape", shown(&host.name)));
+        }
+    }
     let mut gated = Vec::new();
     for (patch, is_revert) in leaving.map(|own| (own, true)).chain(entering().map(|own| (own, false))) {
         conditions::admit(jvm, patch, is_revert)?;
         gated.extend(patch.conditions.iter().filter(|condition| condition.is_for_revert() == is_revert));
     }
-    let both: Vec<_> = were_on.iter().chain(on).cloned().collect();
+    let both: Vec<_> = were_on.iter().chain(on).chain(&lasting).cloned().collect();
     STATE.with(|state| {
         state.leaving.clone_from(&both);
         state.switching = Some(Switching::default());
@@ -98,6 +108,11 @@ fn switch_to(jvm: &Jvm, on: &[Arc<Patch>], commit: impl FnOnce(&mut State)) -> R
     let closed = gate::close(jvm, &gated);
     let next = Round::of(if closed.is_ok() { on.into() } else { were_on.clone() });
     let before = STATE.with(|state| mem::replace(&mut state.round, next));
+    // A class that began to load earlier has its old shape, which makes the JVM refuse the whole switch.
+    let mut reshaping = entering().filter(|patch| patch.reshapes_any());
+    let closed = closed.and_then(|()| jvm.listen(true)).and_then(|()| {
+        reshaping.try_for_each(|patch| Facts::of(&jvm.scope(), patch).map(|facts| facts.await_loads()))
+    });
     let done = closed.and_then(|()| turn(jvm, &both)).and_then(|micros| gate::check(None).map(|()| micros));
     let Switching { refusal, has_effect } = STATE.with(|state| state.switching.take()).unwrap_or_default();
     if done.is_ok() {
@@ -120,7 +135,9 @@ fn switch_to(jvm: &Jvm, on: &[Arc<Patch>], commit: impl FnOnce(&mut State)) -> R
         state.held.extend(held);
         state.leaving.clear();
     });
-    let _ = jvm.listen(STATE.with(|state| !state.round.on.is_empty()));
+    // A thread may still be giving a class its other shape.
+    let is_needed = both.iter().any(|patch| patch.reshapes_any()) || STATE.with(|state| !state.round.on.is_empty());
+    let _ = jvm.listen(is_needed);
     done.map_err(|error| {
         refusal.unwrap_or_else(|| format!("unsupported the JVM refuses the classes with {error}"))
     })

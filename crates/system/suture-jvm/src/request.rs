@@ -69,6 +69,9 @@ fn words(fact: &Fact) -> Vec<String> {
         Fact::AddedField(..) | Fact::AddedMethod(..) => all(&["other-patches"]),
         Fact::NamedModule => all(&["named-module"]),
         Fact::SecurityManager => all(&["security-manager"]),
+        // An older agent takes it for any security manager.
+        Fact::ReflectionForbidden => all(&["security-manager", "forbids"]),
+        Fact::Loaded(class) => all(&["loaded", class]),
         Fact::JavaBefore(version) => all(&["java-before", &version.to_string()]),
         Fact::LacksClass(class) => all(&["lacks-class", class]),
         Fact::LacksMember(class, name, descriptor) => all(&["lacks-member", class, name, descriptor]),

@@ -37,11 +37,6 @@ impl Registry for Maven {
         }
     }
 
-    fn obstacle(&self, job: &Job<'_>) -> Option<String> {
-        let (outer, _) = job.target.path.split_once("!/")?;
-        Some(format!("{} is nested in {outer}; rebuild that jar with version {}", job.from.name, job.to))
-    }
-
     fn request(&self, job: &Job<'_>) -> Result<Subject, Failure> {
         Ok(request(job, PackageFix::Version(job.to.to_owned())))
     }

@@ -14,6 +14,7 @@ use suture_proposal::upstream::{PortReviews, UpstreamTests};
 const NO_VERDICT: &str = "the build has given no verdict";
 
 /// What the builds for one file have shown.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Evidence<'t> {
     pub(super) target: &'t Target,
     pub(super) delta: Option<Delta>,
@@ -23,6 +24,10 @@ pub(super) struct Evidence<'t> {
     pub(super) replaced: BTreeSet<String>,
     /// Whether the delta has single fixes instead of whole releases.
     pub(super) is_ported: bool,
+    /// Whether a single fix has been judged. Without sources or a compiler, none is.
+    pub(super) has_verdicts: bool,
+    /// Whether an advisory names a release that lacks its fix.
+    pub(super) doubts_releases: bool,
     /// Whether a local JVM would keep results of the old code.
     pub(super) leaves_old_state: bool,
     pub(super) tests: UpstreamTests,
@@ -47,6 +52,8 @@ impl<'t> Evidence<'t> {
         Self {
             target,
             is_ported: false,
+            has_verdicts: false,
+            doubts_releases: false,
             leaves_old_state: false,
             tests: UpstreamTests::new(),
             ports: PortReviews::new(),

@@ -1,6 +1,7 @@
 //! Makes the deltas of an update with the build pipeline.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
 
 use suture_bundle::Payload;
 use suture_fleet_api::software::Component;
@@ -90,7 +91,7 @@ impl Maker<'_> {
         Ok(evidence::conclude(families.into_values(), &loaded))
     }
 
-    /// A jar's published release needs no compiler, so it comes first unless a recipe says otherwise.
+    /// The single fixes of a jar come first. A whole release needs no source and no compiler, so it may close more.
     fn target<'t>(&self, target: &'t Target) -> Result<Evidence<'t>, Failure> {
         let can_port = |step: &Step| step.is_ported() && obstacle(target, step, self.sources).is_none();
         // Only the first artifact of a jar is the jar itself.
@@ -99,28 +100,34 @@ impl Maker<'_> {
             .iter()
             .find(|step| step.to.is_some())
             .filter(|step| target.is_jar() && can_port(step));
-        let Some(own) = own else { return self.attempt(target, &|step| !target.is_jar() && can_port(step)) };
-        let ported = || self.attempt(target, &|step| step == own);
-        if own.holes.iter().any(|id| own.recipe(id).is_some()) {
-            return ported();
+        let Some(own) = own else {
+            return self.attempt(target, &|step| !target.is_jar() && can_port(step), 0);
+        };
+        let ported = self.attempt(target, &|step| step == own, 0)?;
+        let closed = ported.closed().len();
+        if closed >= own.holes.len()
+            || ported.doubts_releases
+            || own.holes.iter().any(|id| own.recipe(id).is_some())
+        {
+            return Ok(ported);
         }
-        let whole = self.attempt(target, &|_| false)?;
-        let closed = if whole.leaves_old_state { BTreeSet::new() } else { whole.closed() };
-        if own.holes.iter().all(|id| closed.contains(id)) {
-            return Ok(whole);
-        }
-        let ported = ported()?;
-        let is_conclusive = whole.is_conclusive && ported.is_conclusive;
-        let mut better = if ported.closed().len() > closed.len() { ported } else { whole };
+        let whole = self.attempt(target, &|_| false, closed)?;
+        let is_conclusive =
+            whole.is_conclusive && (ported.is_conclusive || whole.closed().len() >= own.holes.len());
+        // Otherwise the reasons would be those of other changes.
+        let is_better = !whole.leaves_old_state && whole.closed().len() > closed || !ported.has_verdicts;
+        let mut better = if is_better { whole } else { ported };
         better.is_conclusive = is_conclusive;
         Ok(better)
     }
 
-    /// After the ports, whole releases are added one by one. Each stays in if the patch still goes live. Else an earlier one is tried.
+    /// After the ports, whole releases are added one by one. Each stays in if the patch still goes live. Else an earlier one is tried,
+    /// if it fixes more than `closed` vulnerabilities.
     fn attempt<'t>(
         &self,
         target: &'t Target,
         is_ported: &dyn Fn(&Step) -> bool,
+        closed: usize,
     ) -> Result<Evidence<'t>, Failure> {
         let mut evidence = Evidence::new(target);
         let (ported, whole): (Vec<_>, Vec<_>) = target.steps.iter().partition(|step| is_ported(step));
@@ -130,18 +137,36 @@ impl Maker<'_> {
             }
         }
         for step in whole {
-            let (before, mut next) = (evidence.results(), Some(step.clone()));
-            while let Some(step) = next {
-                evidence.retry(&step, &before);
-                if let Some(status) = open_after(self.step(&step, &mut evidence), &mut evidence)? {
-                    evidence.add_all(&step, &status);
+            let registry = ecosystems::registry(step.from.ecosystem);
+            let earlier = |step: &Step| {
+                let registry = registry?;
+                step.earlier(|one, other| registry.is_later(one, other))
+                    .filter(|step| step.holes.len() > closed)
+            };
+            let (before, steps): (_, Vec<_>) =
+                (evidence.results(), successors(Some(step.clone()), earlier).collect());
+            for (at, step) in steps.iter().enumerate() {
+                // What refuses the earliest release is nearly always in the later ones too.
+                if at == 1 && steps.len() > 2 && !self.goes_live(&steps[steps.len() - 1], target)? {
+                    break;
                 }
-                let registry =
-                    ecosystems::registry(step.from.ecosystem).filter(|_| !evidence.taken.contains(&step));
-                next = registry.and_then(|registry| step.earlier(|one, other| registry.is_later(one, other)));
+                evidence.retry(step, &before);
+                if let Some(status) = open_after(self.step(step, &mut evidence), &mut evidence)? {
+                    evidence.add_all(step, &status);
+                }
+                if evidence.taken.contains(step) {
+                    break;
+                }
             }
         }
         Ok(evidence)
+    }
+
+    /// Whether a step by itself closes a vulnerability, or changes nothing.
+    fn goes_live(&self, step: &Step, target: &Target) -> Result<bool, Failure> {
+        let mut evidence = Evidence::new(target);
+        Ok(open_after(self.step(step, &mut evidence), &mut evidence)?.is_none()
+            && evidence.total_failure().is_none())
     }
 
     /// The local processes that help to choose the fixes of a file. A reviewer must get the same result without them.

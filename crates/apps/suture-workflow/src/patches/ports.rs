@@ -52,13 +52,16 @@ impl Maker<'_> {
             Outcome::Ported(results, built) if results.len() == tried.len() => (results, built),
             _ => return Err(Failure::unexpected("the build has given no verdict")),
         };
+        evidence.has_verdicts =
+            results.iter().any(|result| !result.may_be_transient || result.draft.is_some());
+        evidence.doubts_releases = results.iter().any(|result| result.is_misplaced);
         if let Some(built) = built {
             evidence.delta = Some(self.delta(&job, &built)?);
             evidence.raised = built.raised;
             evidence.taken.extend(steps.iter().copied().cloned());
             evidence.is_ported = true;
         }
-        for ((step, id), Ported { mut status, draft, tests, review, may_be_transient, unrelated }) in
+        for ((step, id), Ported { mut status, draft, tests, review, may_be_transient, unrelated, .. }) in
             tried.into_iter().zip(results)
         {
             evidence.is_conclusive &= !may_be_transient;

@@ -34,7 +34,7 @@ pub(crate) struct DiffArgs {
     ///
     /// Old and new are each a program in any language, a Debian package, or a directory of packages.
     /// The file holds both versions, and goes into a dossier and a bundle as a delta does.
-    #[arg(long, conflicts_with_all = ["data", "types", "on", "ignore_symbol", "classes"])]
+    #[arg(long, conflicts_with_all = ["data", "types", "on", "ignore_symbol", "classes", "on_load"])]
     pub(crate) full_update: bool,
 
     #[command(flatten)]
@@ -93,6 +93,12 @@ pub(crate) struct ComparisonArgs {
     #[arg(long = "class", value_name = "NAME")]
     pub(crate) classes: Vec<String>,
 
+    /// Let a class that can't be rewritten get its fixed form when it loads
+    ///
+    /// A JVM that has loaded the class refuses the patch. Once loaded, the class keeps that form after a revert.
+    #[arg(long)]
+    pub(crate) on_load: bool,
+
     /// Say what a new field begins with in live objects
     ///
     /// VALUE is null, true, false, a number, a "text", a static field, or a method of the new jar that
@@ -106,9 +112,9 @@ pub(crate) struct ComparisonArgs {
 
 impl ComparisonArgs {
     pub(crate) fn settings(&self) -> Settings {
-        let Self { data, types, ignore_symbol, classes, values, on: bases, critical } = self.clone();
+        let Self { data, types, ignore_symbol, classes, on_load, values, on: bases, critical } = self.clone();
         Settings {
-            choices: Choices { data, types, ignore_symbol, classes, values, ..Choices::default() },
+            choices: Choices { data, types, ignore_symbol, classes, on_load, values, ..Choices::default() },
             bases,
             critical,
         }

@@ -3,6 +3,7 @@
 mod conditions;
 mod neighbours;
 mod old_code;
+mod on_load;
 mod operations;
 mod other_jars;
 mod refusals;

@@ -50,6 +50,7 @@ scenarios! {
     fix_go_tests
     fix_go_unconfirmed
     fix_jar_one_by_one
+    fix_jar_unaided
     fix_jar_dependency
     fix_one_daemon
     fix_outside_the_jar

@@ -9,6 +9,7 @@ use crate::recipe::{Commit, is_inner_path};
 const GERRIT: &str = "https://go-review.googlesource.com/c/";
 const GITHUB: &str = "https://github.com/";
 const PULL: (&str, &str) = (GITHUB, "/pull/");
+const ISSUE: (&str, &str) = (GITHUB, "/issues/");
 const ADVISORY: (&str, &str) = (GITHUB, "/security/advisories/");
 const CHANGE: (&str, &str) = (GERRIT, "/+/");
 
@@ -22,7 +23,7 @@ pub enum FixLink {
     Review(Review),
 }
 
-/// A pull request or a project's advisory on GitHub, or a change in Go's Gerrit. The messages of its commits name it.
+/// A pull request, an issue or a project's advisory on GitHub, or a change in Go's Gerrit. The messages of its commits name it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Review {
@@ -38,12 +39,43 @@ impl FixLink {
         let url = match url.strip_prefix("https://go.dev/cl/") {
             // The releases of Go itself have copies of such a change, with other numbers.
             Some(number) => format!("{GERRIT}{}/+/{number}", component.strip_prefix("golang.org/x/")?),
-            None => url.to_owned(),
+            None => usual_form(url),
         };
         // The commits that name an advisory need not be its whole fix.
         let review = Review::try_from(url.clone()).ok().filter(|review| review.form != ADVISORY);
+        // Go's advisories link to issues of Go itself.
+        let review = review.filter(|review| review.form != ISSUE || component.contains(':'));
         url.try_into().map(Self::Commit).ok().or(review.map(Self::Review))
     }
+}
+
+/// A link with HTTPS, in which a commit is written as GitHub does.
+fn usual_form(url: &str) -> String {
+    let url = url.trim().replacen("http://", "https://", 1).replacen("https://www.github.com/", GITHUB, 1);
+    let of_gitweb = || {
+        let (top, query) = url.split_once('?')?;
+        let value = |key| query.split([';', '&']).find_map(|pair| pair.strip_prefix(key));
+        match value("p=") {
+            Some(project) => Some(format!("{}/{project}/commit/{}", top.trim_end_matches('/'), value("h=")?)),
+            None => Some(format!(
+                "{}/commit/{}",
+                top.trim_end_matches('/').strip_suffix("/commit")?,
+                value("id=")?
+            )),
+        }
+    };
+    // The commits of a pull request may have been squashed since.
+    of_gitweb().unwrap_or_else(|| {
+        if url.contains(PULL.1) { url.clone() } else { url.replacen("/commits/", "/commit/", 1) }
+    })
+}
+
+/// Whether a text has this id as a word of its own.
+pub fn mentions(text: &str, id: &str) -> bool {
+    text.match_indices(id).any(|(at, _)| {
+        !text[..at].ends_with(char::is_alphanumeric)
+            && !text[at + id.len()..].starts_with(char::is_alphanumeric)
+    })
 }
 
 impl Review {
@@ -62,6 +94,11 @@ impl Review {
         if self.form == ADVISORY {
             subject.contains(number)
                 || message.lines().any(|line| line.starts_with("Fixes") && line.contains(number))
+        } else if self.form == ISSUE {
+            let closes = |line: &&str| {
+                ["fix", "close", "resolve"].iter().any(|verb| line.to_ascii_lowercase().starts_with(verb))
+            };
+            message.lines().filter(closes).chain([subject]).any(|line| mentions(line, &format!("#{number}")))
         } else if self.form == PULL {
             // A number in the middle may only mention it.
             let mut numbers = subject.split_whitespace().rev().take_while(|word| word.starts_with("(#"));
@@ -88,7 +125,7 @@ impl TryFrom<String> for Review {
                 form: (start, middle),
             })
         };
-        [PULL, ADVISORY, CHANGE].into_iter().find_map(read).ok_or("it is no link to a review")
+        [PULL, ISSUE, ADVISORY, CHANGE].into_iter().find_map(read).ok_or("it is no link to a review")
     }
 }
 
@@ -112,6 +149,35 @@ mod tests {
         let stored = serde_json::to_string(&FixLink::of(url, "golang.org/x/net")).unwrap();
         let FixLink::Review(review) = serde_json::from_str(&stored).unwrap() else { panic!("{stored}") };
         review
+    }
+
+    #[test]
+    fn each_host_has_its_own_link_to_a_commit() {
+        let hash = "0123456789".repeat(4);
+        for (url, repository) in [
+            ("http://www.github.com/a/b/commit/HASH#diff-1", "https://github.com/a/b"),
+            ("https://bitbucket.org/a/b/commits/HASH", "https://bitbucket.org/a/b"),
+            ("https://gitlab.example.org/a/b/-/commit/HASH", "https://gitlab.example.org/a/b"),
+            ("https://example.org/repos/asf?p=b.git;a=commit;h=HASH", "https://example.org/repos/asf/b.git"),
+            ("https://example.org/b.git/commit/?id=HASH", "https://example.org/b.git"),
+        ] {
+            let commit = format!("{repository}/commit/{hash}").try_into().unwrap();
+            assert_eq!(
+                FixLink::of(&url.replace("HASH", &hash), "a:b"),
+                Some(FixLink::Commit(commit)),
+                "{url}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_issue_is_found_by_the_commits_that_close_it() {
+        let url = "https://github.com/a/b/issues/12";
+        let Some(FixLink::Review(issue)) = FixLink::of(url, "a:b") else { panic!() };
+        let messages =
+            ["Fix #12: dots", "Reject dots\n\nCloses #12.", "Fix #123", "Tidy\n\nSee #12", "Fix c/d#12"];
+        assert_eq!(messages.map(|text| issue.is_merged_by(text)), [true, true, false, false, false]);
+        assert_eq!(FixLink::of(url, "example.org/b"), None);
     }
 
     #[test]

@@ -37,6 +37,9 @@ pub struct FixLocation {
     /// The advisory in the project's repository, which commits may name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub announcement: Option<super::Review>,
+    /// The ids of the vulnerability and of its bug reports, which the commits of a jar's fix may name.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub names: BTreeSet<String>,
     /// The recipe for the running version. It takes the place of all other sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<Recipe>,

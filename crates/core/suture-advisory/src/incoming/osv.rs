@@ -231,10 +231,25 @@ impl Package {
     }
 }
 
-/// GitHub's advisories give the type `WEB` to the commits of a fix.
-fn link_to_fix(reference: &Value) -> Option<&str> {
+/// GitHub's advisories give the type `WEB` to all links. Those for Maven name no functions, so any way to the commits counts.
+fn link_to_fix(reference: &Value, is_maven: bool) -> Option<&str> {
     let url = text(&reference["url"]);
-    (reference["type"] == "FIX" || reference["type"] == "WEB" && url.contains("/commit")).then_some(url)
+    let signs = if is_maven { &["/commit", "a=commit", "/pull/", "/issues/"][..] } else { &["/commit"] };
+    let is_likely = ["WEB", "REPORT"].map(Value::from).contains(&reference["type"])
+        && signs.iter().any(|sign| url.contains(sign));
+    (reference["type"] == "FIX" || is_likely).then_some(url)
+}
+
+/// The key of a bug in Jira or Bugzilla, as commit messages write it.
+fn bug(reference: &Value) -> Option<String> {
+    let url = text(&reference["url"]);
+    let key = |start| url.split_once(start)?.1.split(['?', '#', '/', '&']).next();
+    let is_number = |text: &&str| text.parse::<u32>().is_ok();
+    let in_jira =
+        key("/browse/").filter(|key| key.split_once('-').is_some_and(|(_, number)| is_number(&number)));
+    in_jira
+        .or_else(|| key("show_bug.cgi?id=").filter(|key| is_number(key) && key.len() > 4))
+        .map(str::to_owned)
 }
 
 fn announcement(file: &Value) -> Option<super::Review> {
@@ -272,6 +287,7 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
     // RustSec has notices of unmaintained crates in the same form.
     let is_void = !text(&file["withdrawn"]).is_empty()
         || file["affected"][0]["database_specific"]["informational"] == "unmaintained";
+    let is_maven = file["affected"][0]["package"]["ecosystem"] == "Maven";
     let published = Published {
         id: text(&file["id"]).to_owned(),
         ids: ids.clone().flat_map(|id| text(id).trim_start_matches("DEBIAN-").parse()).collect(),
@@ -288,7 +304,11 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
         packages: if is_void { Vec::new() } else { packages },
         blames_toolchain: blames_toolchain(text(&file["summary"])),
         announcement: announcement(file),
-        fix_links: items(&file["references"]).filter_map(link_to_fix).map(str::to_owned).collect(),
+        fix_links: items(&file["references"])
+            .filter_map(|link| link_to_fix(link, is_maven))
+            .map(str::to_owned)
+            .collect(),
+        bugs: items(&file["references"]).filter_map(bug).collect(),
         ..Published::default()
     };
     Ok(published.scored(

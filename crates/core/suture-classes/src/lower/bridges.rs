@@ -10,10 +10,11 @@ use suture_classfile::{ClassFile, Code, Dynamic, Entry, Error, Instruction, Valu
 
 use crate::names;
 
-const RUNTIME: [&[u8]; 3] = [
+const RUNTIME: [&[u8]; 4] = [
     include_bytes!("../../runtime/Link.class"),
     include_bytes!("../../runtime/Key.class"),
     include_bytes!("../../runtime/Query.class"),
+    include_bytes!("../../runtime/Step.class"),
 ];
 const LINK: &str = "(Ljava/lang/invoke/MethodHandles$Lookup;Ljava/lang/String;Ljava/lang/invoke/MethodType;[Ljava/lang/Object;)Ljava/lang/invoke/CallSite;";
 const JAVA_8: u16 = 52;

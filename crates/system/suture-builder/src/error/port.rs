@@ -16,6 +16,8 @@ pub enum PortError {
     NoCommit { commit: String, said: String },
     #[error("version {version} doesn't contain {origin} in that form")]
     Unreleased { origin: String, version: String },
+    #[error("its advisory names version {version}, which still has the code that {origin} fixes")]
+    Misplaced { origin: String, version: String },
     #[error("a part of the fix may be in {}, which a patch of this component can't contain", file.escape_debug())]
     Outside { file: String },
     #[error("the ported fix doesn't compile: {said}")]

@@ -6,6 +6,7 @@ const DATA: &str = "--data";
 const TYPE: &str = "--type";
 const VALUE: &str = "--value";
 const CLASS: &str = "--class";
+const ON_LOAD: &str = "--on-load";
 /// No option: the record says that Suture has rewritten the fix, and by which rules.
 const REWRITE: &str = "--rewrite 1";
 /// No option either: Suture makes this choice for a fix that would have to wait for a connection.
@@ -31,6 +32,9 @@ pub struct Choices {
     pub brief: Vec<String>,
     /// The only classes to take from a jar.
     pub classes: Vec<String>,
+    /// Whether a class that can't be rewritten gets its fixed form when it loads.
+    #[serde(default)]
+    pub on_load: bool,
     /// Each new field with its value in live objects.
     pub values: Vec<(String, String)>,
     /// If the fix of a Go program has been rewritten, the notes about that.
@@ -50,6 +54,7 @@ impl Choices {
             data.chain(types).chain(ignored).chain(classes).chain(values).collect();
         choices.extend(self.unredirected.iter().map(|name| format!("{UNREDIRECTED} {name}")));
         choices.extend(self.rewrite.as_ref().map(|_| REWRITE.to_owned()));
+        choices.extend(self.on_load.then(|| ON_LOAD.to_owned()));
         choices.sort();
         choices.dedup();
         choices
@@ -60,7 +65,7 @@ impl Choices {
         let (mut data, mut types, mut ignore_symbol, mut classes, mut values) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
         let (mut unredirected, mut brief) = (Vec::new(), Vec::new());
-        for choice in choices.iter().filter(|choice| *choice != REWRITE) {
+        for choice in choices.iter().filter(|choice| ![REWRITE, ON_LOAD].contains(&choice.as_str())) {
             match choice.split_once(' ') {
                 Some((DATA, value)) => data.push(value.parse()?),
                 Some((TYPE, value)) => types.push(value.parse()?),
@@ -79,6 +84,7 @@ impl Choices {
             unredirected,
             brief,
             classes,
+            on_load: choices.iter().any(|choice| choice == ON_LOAD),
             values,
             rewrite: choices.iter().any(|choice| choice == REWRITE).then(Vec::new),
         })
@@ -112,6 +118,7 @@ mod tests {
         let written = [
             "--data a b=keep",
             "--ignore-symbol built at",
+            "--on-load",
             "--type a=compatible: why",
             "--type ns::row=hooks",
             "--unredirected a.f",

@@ -102,6 +102,15 @@ pub fn jar(pid: i32, name: &str) -> Option<(String, Vec<u8>)> {
     Some((jar.path.replace(" (deleted)", ""), content))
 }
 
+/// The content of all jars of a JVM.
+pub(crate) fn jar_contents(pid: i32) -> Vec<Vec<u8>> {
+    let Some(jvm) = Jvm::of(pid) else { return Vec::new() };
+    jvm.jars()
+        .iter()
+        .filter_map(|jar| Some(jvm.jar_content(jar.path.trim_end_matches(" (deleted)"))?.1))
+        .collect()
+}
+
 /// Whether a process is a JVM, and if so why it takes no patch.
 pub fn obstacle(pid: i32) -> Option<Option<Refusal>> {
     Jvm::of(pid).map(|jvm| jvm.obstacle().map(refusal))

@@ -106,7 +106,8 @@ impl Trials<'_> {
             };
             let may_be_transient = matches!(status, FixStatus::Open(_))
                 && (had_transient_failure || self.fixes.lacks_source(fix));
-            results.push(Ported { status, draft, tests, review, may_be_transient, unrelated });
+            let is_misplaced = self.fixes.is_misplaced(fix);
+            results.push(Ported { status, draft, tests, review, may_be_transient, is_misplaced, unrelated });
         }
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
     }
@@ -183,7 +184,9 @@ impl Trials<'_> {
             Ok(choices) => {
                 let callees = changes.iter().filter_map(|change| self.waits.unredirected.get(change));
                 let callees: BTreeSet<_> = callees.flatten().cloned().collect();
-                Choices { unredirected: callees.into_iter().collect(), ..choices }
+                // Only a JVM can tell whether it has loaded a class.
+                let on_load = choices.on_load || !self.witnesses.is_empty();
+                Choices { unredirected: callees.into_iter().collect(), on_load, ..choices }
             }
             Err(why) => return Ok(Trial::Failed(vec![Complaint::about("", why)])),
         };

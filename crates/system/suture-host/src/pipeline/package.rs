@@ -10,6 +10,7 @@ use super::fixes::{Trials, Waits};
 use super::series::Job;
 use super::{Built, Observer, Outcome, Package, PackageFix, Request, single_patch, stages, unsplit};
 use crate::builds::{failure, of_process};
+use crate::engine::jvm;
 use crate::{Failure, files, processes};
 
 pub(super) fn run(
@@ -110,7 +111,9 @@ fn compiled_jar(
     let (failed, settings) = (|error| failure(&error), &request.comparison);
     match (release, &package.fix) {
         (Release::Maven(name, running), PackageFix::Advised { fixes, witnesses }) => {
-            let fixes = &mut JarFixes::fetch(name, running, fixes, &mut |what| observer.step(what)).map_err(failed)?;
+            let first = witnesses.first().copied();
+            let beside = Box::new(move || first.map(jvm::jar_contents).unwrap_or_default());
+            let fixes = &mut JarFixes::fetch(name, running, beside, fixes, &mut |what| observer.step(what)).map_err(failed)?;
             let artifact = &fixes.path();
             observer.artifact(artifact)?;
             Trials { fixes, artifact, settings, observer, witnesses, is_staged: request.is_staged, waits: Waits::default() }.run()

@@ -11,8 +11,9 @@ pub fn obstacles(delta: &[u8], witnesses: &[i32]) -> Vec<Condition> {
     let Ok(delta) = format::read(delta) else { return Vec::new() };
     let Some(classes) = delta.meta.kind.classes() else { return Vec::new() };
     let answers: Vec<_> = witnesses.iter().filter_map(|pid| Jvm::of(*pid)?.obstacles(&delta).ok()).collect();
-    let is_likely =
-        |condition: &&Condition| condition.refuses && matches!(condition.facts[..], [Fact::Initialised(_)]);
+    let is_likely = |condition: &&Condition| {
+        condition.refuses && matches!(condition.facts[..], [Fact::Initialised(_) | Fact::Loaded(_)])
+    };
     if answers.is_empty() {
         classes.conditions.iter().filter(is_likely).cloned().collect()
     } else {

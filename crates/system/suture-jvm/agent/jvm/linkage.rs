@@ -44,14 +44,52 @@ impl Jvm {
         tool!(self, 88, &raw mut version).map_or(0, |()| (version >> 16 & 0xfff).max(8))
     }
 
-    pub fn has_security_manager(&self) -> bool {
+    fn security_manager(&self) -> Option<Object> {
         let manager = self.invoke_static(
             c"java/lang/System",
             c"getSecurityManager",
             c"()Ljava/lang/SecurityManager;",
             &[],
         );
-        manager.is_ok_and(|manager| !manager.is_null())
+        manager.ok().filter(|manager| !manager.is_null())
+    }
+
+    pub fn has_security_manager(&self) -> bool {
+        self.security_manager().is_some()
+    }
+
+    /// Whether a security manager denies this thread one of the rights that `Link.java` needs.
+    pub fn forbids_reflection(&self) -> bool {
+        let check = |manager: Object, (class, name): (&CStr, &str)| {
+            let class = self.present(call!(self.jni, 6, class.as_ptr() => Object))?; // FindClass
+            let new = call!(self.jni, 33, class, c"<init>".as_ptr(), c"(Ljava/lang/String;)V".as_ptr() => Pointer); // GetMethodID
+            self.thrown()?;
+            let name = self.string(name)?;
+            let permission = self.present(call!(self.jni, 30, class, new, &raw const name => Object))?; // NewObjectA
+            let (method, descriptor) = (c"checkPermission".as_ptr(), c"(Ljava/security/Permission;)V".as_ptr());
+            let method = call!(self.jni, 33, self.class_of(manager), method, descriptor => Pointer); // GetMethodID
+            self.thrown()?;
+            call!(self.jni, 63, manager, method, &raw const permission => ()); // CallVoidMethodA
+            self.thrown()
+        };
+        let rights = [
+            (c"java/lang/reflect/ReflectPermission", "suppressAccessChecks"),
+            (c"java/lang/RuntimePermission", "accessDeclaredMembers"),
+        ];
+        self.security_manager().is_some_and(|manager| rights.into_iter().any(|right| check(manager, right).is_err()))
+    }
+
+    /// Waits until no other thread is loading a class in a loader.
+    pub fn await_load(&self, loader: Object, class: &str) {
+        let lock = self.string(&class.replace('/', ".")).and_then(|name| {
+            self.present(self.invoke(loader, c"getClassLoadingLock", c"(Ljava/lang/String;)Ljava/lang/Object;", name))
+        });
+        // MonitorEnter, MonitorExit
+        if let Ok(lock) = lock
+            && call!(self.jni, 217, lock => i32) == 0
+        {
+            call!(self.jni, 218, lock => i32);
+        }
     }
 
     pub fn system_loader(&self) -> Result<Object, String> {

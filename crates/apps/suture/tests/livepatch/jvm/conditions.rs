@@ -167,7 +167,8 @@ interface Relay { String c(String text); }
 class Distant extends Call implements Relay { String serve(String text) { pause(); return a(text«|.toUpperCase()»); } String last(String text) { return text«.toUpperCase()|»; }
     String a(String text) { return b(text); } String b(String text) { return ((Relay) this).c(text); } public String c(String text) { return d(text); } String d(String text) { return last(text); } }
 class Pressure { public String toString() { try { return "" + new long[1 << 26].length; } catch (OutOfMemoryError full) { return "cleared"; } } }
-class Manager { public String toString() { System.setSecurityManager(new SecurityManager() { public void checkPermission(java.security.Permission any) {} }); return "set"; } }
+class Manager { public String toString() { System.setSecurityManager(new SecurityManager() { public void checkPermission(java.security.Permission any) {
+    if (any.getName().equals("accessDeclaredMembers") && (getClassContext().length < 2 || getClassContext()[1] != Class.class)) throw new SecurityException(); } }); return "set"; } }
 class Helped { «|private String word() { return "new" + secret; }» public String toString() { return «"old"|word()»; } private String secret = ""; }
 class Hidden extends Call { String serve(String text) { pause(); return read(text«|.toUpperCase()»); } private String read(String text) { return text«.toUpperCase()|»; } }
 class Exact extends Call { String serve(String text) { pause(); return parse(text«.toUpperCase()|»); } static String parse(String text) { return text«|.toUpperCase()»; } }
@@ -322,7 +323,17 @@ fn a_step_may_move_across_any_number_of_calls() {
 }
 
 #[test]
-fn a_loader_that_follows_a_security_manager_keeps_the_old_code() {
+fn new_code_needs_no_rights_from_a_policy() {
+    let pair = hazards();
+    choose(&pair, "Helped", &[]);
+    let mut target = start(INSTALLED, &pair.old, &["-Djava.security.manager"]);
+    assert_eq!(target.ask("Helped"), "old");
+    done(&pair, &["apply"], &target);
+    assert_eq!(target.ask("Helped"), "new");
+}
+
+#[test]
+fn a_manager_that_forbids_reflection_keeps_the_old_code() {
     let pair = hazards();
     choose(&pair, "Helped", &[]);
     let mut target = start(INSTALLED, &pair.old, &[]);
@@ -331,6 +342,8 @@ fn a_loader_that_follows_a_security_manager_keeps_the_old_code() {
     target.ask("loader app.old.jar");
     assert_eq!(target.ask("Helped"), "old");
     assert!(!target.is_protected());
+    done(&pair, &["revert"], &target);
+    refused(&pair, &["apply"], &target, "unresolved-symbol", "security manager");
 }
 
 /// The call starts when the added class appears, which is after each look at the stacks and before the pause.
@@ -373,7 +386,7 @@ fn a_later_loader_keeps_the_old_code_if_the_new_code_would_not_link() {
 }
 
 #[test]
-fn new_code_links_and_is_reverted_unless_a_proxy_or_a_security_manager_is_in_the_way() {
+fn new_code_links_and_is_reverted_unless_a_proxy_is_in_the_way() {
     let pair = hazards();
     choose(&pair, "Bound Lambdas Name Source", &[]);
     let mut target = start(INSTALLED, &pair.old, &[]);
@@ -387,8 +400,6 @@ fn new_code_links_and_is_reverted_unless_a_proxy_or_a_security_manager_is_in_the
     done(&pair, &["revert"], &target);
     assert_eq!(all(&mut target), before);
     refused(&pair, &["apply"], &target, "unresolved-symbol", "proxy");
-    let guarded = start(INSTALLED, &pair.old, &["-Djava.security.manager"]);
-    refused(&pair, &["apply"], &guarded, "unresolved-symbol", "security manager");
 }
 
 #[test]

@@ -54,7 +54,7 @@ maven_release() {
   cp "answer-$1.jar" repository
   cat > bin/mvn << END
 #!/bin/bash -e
-[[ \$* != *effective-pom* ]]
+[[ \$* != *effective-pom* ]] || exec cp "$WORK/repository/effective.xml" .
 [[ \$(< pom.xml) != *junit-platform-console* ]] || cp "$WORK/repository/junit.jar" .
 [[ \$(< pom.xml) =~ answer.*1.0.([0-9])(.?)./version..classifier.(sources)? ]]
 cp "$WORK/repository/answer-1.0.\$((BASH_REMATCH[1] - \${#BASH_REMATCH[2]}))\${BASH_REMATCH[3]:+-sources}.jar" .

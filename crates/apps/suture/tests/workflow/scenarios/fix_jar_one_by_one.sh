@@ -14,7 +14,7 @@ public class Answer {
 
   static String third() { return "$3"; }
 
-  public static String text() { return String.join(" ", first(), second(), third()); }
+  public static String text() { return Mode.ON.ordinal() > 0 ? "" : String.join(" ", first(), second(), third()); }
 }
 END
 }
@@ -42,6 +42,7 @@ END
 mkdir lib
 cp ./*-1.0.0.jar lib
 start_java -cp "$WORK/lib/*" Server
+answers 'old old old'
 
 exits 3 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s --json
 states patched patched patched open

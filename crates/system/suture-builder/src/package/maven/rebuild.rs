@@ -22,10 +22,15 @@ fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
     BuildError::doing("changing the source of the jar")
 }
 
+/// Reads the jars of the processes that run a jar.
+pub type Beside = Box<dyn FnOnce() -> Vec<Vec<u8>>>;
+
 /// Compiles changed sources into one published jar.
 pub struct Rebuilder {
     /// The releases of that jar.
     pub sources: Sources,
+    /// They join its libraries once its own source fails to compile. A POM may not name all that its jar uses.
+    pub beside: Option<Beside>,
     compiler: Compiler,
     libraries: TempDir,
     /// The content that runs, if that is known. It is proven before the first build.
@@ -41,6 +46,7 @@ impl Rebuilder {
         let (compiler, libraries) = (Compiler::find()?, tempfile::tempdir().map_err(failed())?);
         Ok(Self {
             sources: Sources::new(coordinates)?,
+            beside: None,
             compiler,
             libraries,
             running,
@@ -102,7 +108,19 @@ impl Rebuilder {
                     .as_running(&self.sources.libraries(self.libraries.path())?, self.running.as_deref())?,
             ),
         };
-        let new = self.compiler.rebuild((old, &path), &tree, changes)?;
+        let mut new = self.compiler.rebuild((old, &path), &tree, changes);
+        let has_no_twin = matches!(new, Err(BuildError::Port(PortError::NoTwin { .. })));
+        let others = self.beside.take_if(|_| has_no_twin).map(|read| read()).unwrap_or_default();
+        if !others.is_empty() {
+            // These names sort last, so the libraries of the POM come first.
+            for (at, content) in
+                others.iter().enumerate().filter(|(_, own)| Some(*own) != self.running.as_ref())
+            {
+                write(&self.libraries.path().join(format!("~{at}.jar")), content).map_err(failed())?;
+            }
+            new = self.compiler.rebuild((old, &path), &tree, changes);
+        }
+        let new = new?;
         let shipped = Shipped {
             package: coordinates.name(),
             source: coordinates.name(),

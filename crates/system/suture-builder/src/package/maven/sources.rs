@@ -1,5 +1,6 @@
 //! The sources jars of an artifact, and the libraries that its compiler needs.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,6 +23,8 @@ pub struct Sources {
     directory: WorkDirectory,
     /// The version that each version or range has led to, or what Maven has said.
     resolved: BTreeMap<String, Result<String, String>>,
+    /// Its POM with all that it inherits. It is empty if Maven can't tell.
+    pom: OnceCell<String>,
 }
 
 fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
@@ -45,6 +48,7 @@ impl Sources {
             running,
             directory: WorkDirectory::new(tempfile::tempdir().map_err(failed())?),
             resolved: BTreeMap::new(),
+            pom: OnceCell::new(),
         })
     }
 
@@ -143,19 +147,52 @@ impl Sources {
         Ok(())
     }
 
-    /// Maven only reads the artifact's POM here. As the project of a build, it would load its extensions.
+    /// The address of the Git repository that its POM names.
+    pub fn repository(&self) -> Result<Option<String>, BuildError> {
+        self.pom().map(repository)
+    }
+
     fn uninherited(&self, with_tests: bool) -> Result<String, BuildError> {
+        Ok(optional_dependencies(self.pom()?, with_tests).iter().map(|found| found.element(true)).collect())
+    }
+
+    /// Maven only reads the artifact's POM here. As the project of a build, it would load its extensions.
+    fn pom(&self) -> Result<&str, BuildError> {
+        if let Some(text) = self.pom.get() {
+            return Ok(text);
+        }
         let place = tempfile::tempdir().map_err(failed())?;
         let arguments =
             [EFFECTIVE_POM, "-Doutput=effective.xml", &format!("-Dartifact={}", self.running.0.join(":"))];
         write_project("", place.path())?;
         let answered = watched(&mut |_| (), |watch, _| maven(watch, &arguments, place.path()))?;
         let text = answered.ok().and_then(|()| fs::read_to_string(place.path().join("effective.xml")).ok());
-        Ok(optional_dependencies(&text.unwrap_or_default(), with_tests)
-            .iter()
-            .map(|found| found.element(true))
-            .collect())
+        Ok(self.pom.get_or_init(|| text.unwrap_or_default()))
     }
+}
+
+/// Maven appends the path of a module to the addresses that it inherits.
+fn repository(pom: &str) -> Option<String> {
+    let document = roxmltree::Document::parse(pom).ok()?;
+    let scm = document.root_element().children().find(|node| node.has_tag_name("scm"))?;
+    let address = scm
+        .children()
+        .find(|node| node.has_tag_name("connection"))?
+        .text()?
+        .trim()
+        .strip_prefix("scm:git:")?;
+    let address = address.split_once("://").map_or(address, |(_, rest)| rest);
+    let address = address.split_once('@').map_or(address, |(_, rest)| rest).replacen(':', "/", 1);
+    let parts: Vec<_> = address.split('/').collect();
+    let path = match parts[0] {
+        "github.com" | "bitbucket.org" => parts.get(..3)?.join("/").trim_end_matches(".git").to_owned(),
+        _ => parts[..parts
+            .iter()
+            .position(|part| part.strip_suffix(".git").is_some())
+            .map_or(parts.len(), |at| at + 1)]
+            .join("/"),
+    };
+    is_inner_path(&path).then(|| format!("https://{path}"))
 }
 
 impl Upstream for Sources {
@@ -164,14 +201,16 @@ impl Upstream for Sources {
         self.unpack(checked.version()).map(|version| self.directory.path().join(version))
     }
 
-    /// A file that only states the version is left out.
+    /// Documents, and files that only state the version, are left out.
     fn between(&mut self, Releases { from, to, .. }: &Releases) -> Result<Changes, BuildError> {
         let trees = [self.tree(Some(from))?, self.tree(Some(to))?];
         let mut changes = differing(&trees, &files(&trees[0]) | &files(&trees[1]));
         changes.retain(|path, sides| {
             let [old, new] =
                 sides.each_ref().map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()));
-            !path.to_string_lossy().contains("Version") || old.replace(from, to) != new
+            let path = path.to_string_lossy();
+            !(path.contains("Version") && old.replace(from, to) == new
+                || suture_classes::is_stamp_or_document(&path, [old.as_bytes(), new.as_bytes()]))
         });
         Ok(changes)
     }
@@ -198,6 +237,28 @@ fn optional_dependencies(pom: &str, with_tests: bool) -> Vec<Coordinates> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_repository_is_read_without_the_path_of_its_module() {
+        let read = |address| {
+            repository(&format!("<project><scm><connection>scm:{address}</connection></scm></project>"))
+        };
+        for address in [
+            "git:git@github.com:a/b.git/core",
+            "git:git://github.com/a/b/core",
+            "git:ssh://git@github.com/a/b",
+        ] {
+            assert_eq!(read(address).as_deref(), Some("https://github.com/a/b"), "{address}");
+        }
+        assert_eq!(
+            read("git:https://example.org/repos/b.git/core").as_deref(),
+            Some("https://example.org/repos/b.git")
+        );
+        assert_eq!(
+            ["svn:https://example.org/b", "git:file:///etc", "git:https://a/../b"].map(read),
+            [None, None, None]
+        );
+    }
 
     #[test]
     fn only_the_compiler_needs_optional_and_provided_jars() {
