@@ -288,9 +288,7 @@ impl Ports for GoFixes<'_> {
             all[number].files.iter().map(|file| blame::rate(place, file)).max().unwrap_or(Match::None)
         };
         let repeating = |number: usize, symbol: &str, partners: &[String]| {
-            (0..all.len())
-                .filter(|other| blame::repeats(&all[*other], &all[number], symbol, partners))
-                .collect()
+            blame::repeating(all, &all[number], symbol, partners)
         };
         self.search.report(trial, failures(&self.search.untried(trial), complaints, &rate, &repeating));
     }

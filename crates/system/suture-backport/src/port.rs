@@ -140,11 +140,14 @@ impl<'a> Port<'a> {
             }
             if merged.is_none() && keeps_code([&released, old, new]) {
                 *new = released;
-            } else if merged != Some(released) {
+            } else if merged.as_ref() != Some(&released) {
                 let (origin, version) = (origin.to_owned(), version.to_owned());
-                return Err(match merged {
-                    Some(_) => PortError::Misplaced { origin, version },
-                    None => PortError::Unreleased { origin, version },
+                let fits = merged.is_some() || statements::merge(file, [&released, old, new])?.is_some();
+                // The release may only have moved the new lines.
+                return Err(if fits && !keeps_code([&released, old, new]) {
+                    PortError::Misplaced { origin, version }
+                } else {
+                    PortError::Unreleased { origin, version }
                 }
                 .into());
             }

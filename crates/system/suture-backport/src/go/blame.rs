@@ -1,5 +1,7 @@
 //! Rates how well a changed Go file explains a complaint.
 
+use std::collections::BTreeSet;
+
 use super::candidate::{Candidate, FileChange};
 use super::source::words;
 use crate::blame::{Match, Place};
@@ -27,8 +29,23 @@ pub(super) fn edits(symbol: &str, file: &FileChange) -> impl Iterator<Item = u64
     names.filter_map(|word| file.declarations.get(word).copied())
 }
 
-/// Whether `other` must be refused too, if `cause` is refused for a symbol and its partners.
-pub(super) fn repeats(other: &Candidate, cause: &Candidate, symbol: &str, partners: &[String]) -> bool {
+/// The candidates that must be refused too, if `cause` is refused for a symbol and its partners.
+///
+/// Work may move between two functions, so a port can do without a partner only if an earlier release has changed that.
+pub(super) fn repeating(
+    all: &[Candidate],
+    cause: &Candidate,
+    symbol: &str,
+    partners: &[String],
+) -> BTreeSet<usize> {
+    let last: Vec<_> =
+        all.iter().filter(|one| one.is_of_last_release(cause)).flat_map(|one| &one.files).collect();
+    let mut earlier = partners.to_vec();
+    earlier.retain(|name| !last.is_empty() && last.iter().all(|file| edits(name, file).next().is_none()));
+    (0..all.len()).filter(|other| repeats(&all[*other], cause, symbol, &earlier)).collect()
+}
+
+fn repeats(other: &Candidate, cause: &Candidate, symbol: &str, partners: &[String]) -> bool {
     let both = |symbol: &str| {
         [other, cause].map(|one| one.files.iter().flat_map(|file| edits(symbol, file)).collect::<Vec<_>>())
     };

@@ -199,6 +199,13 @@ impl Candidate {
         })
     }
 
+    /// Whether it has only changes of the one release of a module with which the other ends.
+    pub(super) fn is_of_last_release(&self, other: &Self) -> bool {
+        self.before.is_some()
+            && self.module != STANDARD
+            && (&self.module, &self.version) == (&other.module, &other.version)
+    }
+
     /// Whether it makes all changes of the other.
     pub(super) fn contains(&self, other: &Self) -> bool {
         let is_later = [self.method, other.method] == [Method::Upgrade; 2];

@@ -25,9 +25,21 @@ fn is_assigned(field: &str, [old, new]: &[String; 2]) -> bool {
     let (selector, [old, new]) = (format!(".{field}"), [old, new].map(|text| Outline::of(text)));
     let is_new_api =
         |one: &Declaration<'_>| old.get(one).is_none() && one.names.iter().all(|name| is_exported(name));
-    let mut rests =
-        new.unlike(&old).filter(|one| !is_new_api(one)).flat_map(|one| one.text.split(&selector).skip(1));
-    rests.any(|rest| [" = ", " += ", " |= ", "++", "[", "."].iter().any(|sign| rest.starts_with(sign)))
+    let is_constant = |value: &str| {
+        let mut constants = new.declarations.iter().filter(|one| one.head.starts_with("const "));
+        value.starts_with(|first: char| first.is_ascii_digit() || first == '"')
+            || ["true", "false", "nil"].contains(&value)
+            || constants.any(|one| one.names.contains(&value))
+    };
+    new.unlike(&old).filter(|one| !is_new_api(one)).any(|one| {
+        let signs = [" = ", " += ", " |= ", "++", "[", "."];
+        let keyed = one.text.split(&format!("{field}:")).skip(1).collect::<Vec<_>>();
+        one.text.split(&selector).skip(1).any(|rest| signs.iter().any(|sign| rest.starts_with(sign)))
+            || keyed
+                .iter()
+                .filter_map(|rest| rest.split([',', '}']).next())
+                .any(|value| !is_constant(value.trim()))
+    })
 }
 
 fn in_file(
@@ -126,6 +138,9 @@ mod tests {
     fn a_new_setter_assigns_nothing() {
         let assigns = |code: &str| is_assigned("n", &["func (t *T) Use() {}\n".to_owned(), code.to_owned()]);
         assert!(assigns("func (t *T) Use() { t.n++ }\n") && assigns("func reset(t *T) { t.n = 0 }\n"));
+        assert!(
+            assigns("func f(v int) { _ = T{n: v} }\n") && !assigns("const v = 1\nfunc f() { _ = T{n: v} }\n")
+        );
         assert!(!assigns("func (t *T) Use() { t.name = t.n }\nfunc (t *T) Set() { t.n = 1 }\n"));
     }
 

@@ -38,7 +38,7 @@ func compute() int { return «1|2» }
 func init() { registered = «true|len(name) > 1» }
 func use(s state) {
 	_, closes := anything.(closer)
-	held.limits.size++; maximum++; name += "x"; table[maximum&3]++; kind++; computed++
+	held.limits.«size|depth»++; maximum++; name += "x"; table[maximum&3]++; kind++; computed++
 	println(closes, s == running, registered)
 }
 func main() { use(idle) }

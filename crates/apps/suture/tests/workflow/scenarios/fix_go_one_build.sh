@@ -17,7 +17,7 @@ var total *counts
 var Limit = $2
 
 //go:noinline
-func count() { total = &counts{calls: Limit${4:+, resets: 1}} }
+func count() { total = &counts{calls: Limit${4:+, resets: Limit}} }
 
 //go:noinline
 func Text() string { return "$3" }
