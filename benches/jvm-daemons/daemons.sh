@@ -1,0 +1,81 @@
+# Sets up the JVM daemons of benches/releases in the current directory, from Maven Central.
+# Each function sets $version and the command $start, and $client if load.py speaks the daemon's protocol.
+# shellcheck shell=bash disable=SC2034,SC2154
+jvm_daemons=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
+
+# Usage: jars PARENT GROUP:ARTIFACT[:VERSION]...   PARENT is empty, or the POM that sets the versions in a release.
+jars() {
+  local parent dependencies
+  parent=$(sed -E 's,(.*):(.*):(.*),<parent><groupId>\1</groupId><artifactId>\2</artifactId><version>\3</version><relativePath/></parent>,' <<< "$1")
+  dependencies=$(printf '%s\n' "${@:2}" |
+    sed -E 's,([^:]*):([^:]*):?(.*),<dependency><groupId>\1</groupId><artifactId>\2</artifactId><version>\3</version></dependency>,; s,<version></version>,,')
+  echo "<project><modelVersion>4.0.0</modelVersion>$parent<groupId>x</groupId><artifactId>x</artifactId><version>1</version>" \
+    "<dependencies>$dependencies</dependencies></project>" > pom.xml
+  mvn -q -B dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=lib > build.log 2>&1
+  start=(java -Xmx512m -XX:-UsePerfData -cp "$PWD/lib/*")
+}
+
+# Prints the feature version and the launcher of the default JDK and of those beside it, oldest first.
+jdks() {
+  local home
+  for home in "$(realpath "$(command -v javac)" | sed 's,/[^/]*/bin/javac$,,')"/*; do
+    [ ! -e "$home/release" ] || echo "$(sed -nE 's/^JAVA_VERSION="([0-9]+).*/\1/p' "$home/release") $(realpath "$home")/bin/java"
+  done | sort --numeric-sort --unique
+}
+
+# Usage: zookeeper_release VERSION [GROUP:ARTIFACT:VERSION...]
+zookeeper_release() {
+  version=$1 client=zookeeper
+  jars "org.apache.zookeeper:parent:$version" "org.apache.zookeeper:zookeeper:$version" "${@:2}" \
+    ch.qos.logback:logback-classic com.fasterxml.jackson.core:jackson-databind \
+    commons-cli:commons-cli io.dropwizard.metrics:metrics-core jline:jline org.eclipse.jetty:jetty-{server,servlet} org.xerial.snappy:snappy-java
+  printf '%s\n' "dataDir=$PWD/data" {clientPortAddress,admin.serverAddress}="$address" "clientPort=$port" admin.serverPort=$((port + 1)) > zoo.cfg
+  start+=("-Dlogback.configurationFile=$jvm_daemons/logback.xml" org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg)
+}
+
+kafka_release() {
+  version=3.9.1
+  jars '' org.apache.kafka:kafka_2.13:$version
+  printf '%s\n' node.id=1 process.roles=broker,controller controller.listener.names=CONTROLLER "log.dirs=$PWD/data" \
+    "controller.quorum.voters=1@$address:24001" "listeners=PLAINTEXT://$address:$port,CONTROLLER://$address:24001" > kafka.properties
+  "${start[@]}" kafka.tools.StorageTool format --cluster-id AAAAAAAAAAAAAAAAAAAAAw --config kafka.properties > daemon.log 2>&1
+  start+=(kafka.Kafka kafka.properties)
+}
+
+cassandra_release() {
+  version=5.0.2 client=cassandra
+  jars org.apache.cassandra:cassandra-parent:$version org.apache.cassandra:cassandra-all:$version
+  mkdir -p conf/triggers
+  cp "$jvm_daemons"/{cassandra/*,logback.xml} conf
+  printf '%s\n' {listen,rpc}_address": $address" "native_transport_port: $port" \
+    "seed_provider: [{class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [{seeds: $address}]}]" >> conf/cassandra.yaml
+  local options
+  mapfile -t options < <(grep '^-' conf/jvm.options)
+  start=("$(jdks | sed -n 's/^17 //p')" "${options[@]}" "-javaagent:$(echo "$PWD"/lib/jamm-*.jar)" "-Dcassandra.storagedir=$PWD/data"
+    -cp "$PWD/conf:$PWD/lib/*" org.apache.cassandra.service.CassandraDaemon)
+  [ -n "${start[0]}" ] || { echo 'Cassandra needs JDK 17' >&2; return 1; }
+}
+
+# Usage: spring_release extracted|jar
+spring_release() {
+  version=3.4.0 client=spring
+  local java jar=$PWD/source/target/shop.jar
+  java=$(jdks | sed -n '$s/^[0-9]* //p')
+  cp -r "$jvm_daemons/spring" source
+  mvn -q -B -f source package > build.log 2>&1
+  if [ "$1" = extracted ]; then "$java" -Djarmode=tools -jar "$jar" extract --destination . --force >> build.log 2>&1; else cp "$jar" .; fi
+  start=("$java" -Xmx512m -XX:-UsePerfData -jar "$PWD/shop.jar" "--server.address=$address" "--server.port=$port")
+}
+
+# Returns when the daemon is warm. The load goes on.
+start_load() {
+  exec {counts}< <(exec "${inside[@]}" python3 "$jvm_daemons/load.py" "$client" "$port" 2> load.log)
+  load=$!
+  read -r -u "$counts"
+}
+
+# Sets $failed.
+stop_load() {
+  kill "$load"
+  read -r -u "$counts" failed
+}
