@@ -98,7 +98,11 @@ impl Condition {
                 "proxy" => Fact::Proxy(next()),
                 "named-module" => Fact::NamedModule,
                 "security-manager" => {
-                    if next() == "forbids" { Fact::ReflectionForbidden } else { Fact::SecurityManager }
+                    if next() == "forbids" {
+                        Fact::ReflectionForbidden
+                    } else {
+                        Fact::SecurityManager
+                    }
                 }
                 "loaded" => Fact::Loaded(next()),
                 "java-before" => next().parse().map_or(Fact::Unknown, Fact::JavaBefore),

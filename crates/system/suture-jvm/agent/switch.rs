@@ -91,7 +91,10 @@ fn switch_to(jvm: &Jvm, on: &[Arc<Patch>], commit: impl FnOnce(&mut State)) -> R
     for patch in entering() {
         let is_lost = |name: &str| !patch.reshapes(name) && lasting.iter().any(|other| other.reshapes(name));
         if let Some(host) = patch.hosts.iter().find(|host| is_lost(&host.name)) {
-            return Err(format!("foreign-code an earlier patch has given {} another shape", shown(&host.name)));
+            return Err(format!(
+                "foreign-code an earlier patch has given {} another shape",
+                shown(&host.name)
+            ));
         }
     }
     let mut gated = Vec::new();
@@ -136,7 +139,8 @@ fn switch_to(jvm: &Jvm, on: &[Arc<Patch>], commit: impl FnOnce(&mut State)) -> R
         state.leaving.clear();
     });
     // A thread may still be giving a class its other shape.
-    let is_needed = both.iter().any(|patch| patch.reshapes_any()) || STATE.with(|state| !state.round.on.is_empty());
+    let is_needed =
+        both.iter().any(|patch| patch.reshapes_any()) || STATE.with(|state| !state.round.on.is_empty());
     let _ = jvm.listen(is_needed);
     done.map_err(|error| {
         refusal.unwrap_or_else(|| format!("unsupported the JVM refuses the classes with {error}"))

@@ -62,11 +62,13 @@ impl Jvm {
     pub fn forbids_reflection(&self) -> bool {
         let check = |manager: Object, (class, name): (&CStr, &str)| {
             let class = self.present(call!(self.jni, 6, class.as_ptr() => Object))?; // FindClass
-            let new = call!(self.jni, 33, class, c"<init>".as_ptr(), c"(Ljava/lang/String;)V".as_ptr() => Pointer); // GetMethodID
+            let new =
+                call!(self.jni, 33, class, c"<init>".as_ptr(), c"(Ljava/lang/String;)V".as_ptr() => Pointer); // GetMethodID
             self.thrown()?;
             let name = self.string(name)?;
             let permission = self.present(call!(self.jni, 30, class, new, &raw const name => Object))?; // NewObjectA
-            let (method, descriptor) = (c"checkPermission".as_ptr(), c"(Ljava/security/Permission;)V".as_ptr());
+            let (method, descriptor) =
+                (c"checkPermission".as_ptr(), c"(Ljava/security/Permission;)V".as_ptr());
             let method = call!(self.jni, 33, self.class_of(manager), method, descriptor => Pointer); // GetMethodID
             self.thrown()?;
             call!(self.jni, 63, manager, method, &raw const permission => ()); // CallVoidMethodA
@@ -76,13 +78,19 @@ impl Jvm {
             (c"java/lang/reflect/ReflectPermission", "suppressAccessChecks"),
             (c"java/lang/RuntimePermission", "accessDeclaredMembers"),
         ];
-        self.security_manager().is_some_and(|manager| rights.into_iter().any(|right| check(manager, right).is_err()))
+        self.security_manager()
+            .is_some_and(|manager| rights.into_iter().any(|right| check(manager, right).is_err()))
     }
 
     /// Waits until no other thread is loading a class in a loader.
     pub fn await_load(&self, loader: Object, class: &str) {
         let lock = self.string(&class.replace('/', ".")).and_then(|name| {
-            self.present(self.invoke(loader, c"getClassLoadingLock", c"(Ljava/lang/String;)Ljava/lang/Object;", name))
+            self.present(self.invoke(
+                loader,
+                c"getClassLoadingLock",
+                c"(Ljava/lang/String;)Ljava/lang/Object;",
+                name,
+            ))
         });
         // MonitorEnter, MonitorExit
         if let Ok(lock) = lock
