@@ -13,8 +13,16 @@ use crate::link::stored_certificate;
 use crate::{StateDirectory, assignments};
 
 /// All that an agent writes into its state directory.
-pub const STATE_ENTRIES: &[&str] =
-    &["fleet", "channel", "channel-state", "memory.json", "memory.damaged", "socket", "lock"];
+pub const STATE_ENTRIES: &[&str] = &[
+    "fleet",
+    "channel",
+    "channel-state",
+    "memory.json",
+    "memory.damaged",
+    "unloaded.json",
+    "socket",
+    "lock",
+];
 
 impl StateDirectory {
     /// Whether an agent runs with this directory.

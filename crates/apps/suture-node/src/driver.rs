@@ -142,6 +142,7 @@ impl Driver {
                     keeper.take(answer);
                 }
             }
+            Message::Alarm(text) => self.problems.set("alarm", text),
             Message::Instances(news) => self.instances.take(news, &mut self.machine),
             Message::Cataloged(bundles) => self.take_catalog(bundles),
             Message::Link(news) => self.take_news(news),

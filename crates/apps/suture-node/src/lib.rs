@@ -38,6 +38,7 @@ mod recognition;
 mod releases;
 mod run;
 mod settings;
+pub mod unloaded;
 mod update;
 mod worker;
 mod workers;
@@ -74,6 +75,11 @@ impl StateDirectory {
     /// The persistent record of how each bundle has fared on this machine.
     fn memory(&self) -> PathBuf {
         self.0.join("memory.json")
+    }
+
+    /// The [classes](unloaded) whose loading raises an alarm.
+    pub fn unloaded(&self) -> PathBuf {
+        self.0.join("unloaded.json")
     }
 
     /// The control socket.

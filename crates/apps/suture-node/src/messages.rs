@@ -21,6 +21,8 @@ pub(crate) enum Message {
     Signals(StopSignals),
     /// Process events are unavailable or have stopped, for this reason.
     NoEvents(String),
+    /// A JVM has loaded a vulnerable class, or none has any more.
+    Alarm(Option<String>),
     Cataloged(Result<Vec<Bundle>, String>),
     Fetched(Result<(), String>),
     /// News from the server.

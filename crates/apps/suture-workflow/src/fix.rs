@@ -6,6 +6,7 @@ pub(crate) mod installed;
 pub(crate) mod keeper;
 mod restart;
 mod selection;
+mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -18,6 +19,7 @@ use suture_host::Failure;
 use suture_host::listing::fixes::{self, Fix};
 use suture_host::software::{self, Running};
 use suture_host::trust::trust_dir;
+use suture_node::unloaded::Unloaded;
 use suture_proposal::restart::Rebuild;
 use suture_proposal::update::{FixStatus, FixStatuses, Target, Update, merge};
 use suture_proposal::upstream::{PortReviews, UpstreamTests};
@@ -77,6 +79,9 @@ pub struct Survey {
     /// The builds and ids that live patches close, also outside the scope.
     #[serde(skip)]
     patched: BTreeSet<(String, String)>,
+    /// The vulnerable classes that are not loaded, also outside the scope.
+    #[serde(skip)]
+    unloaded: BTreeSet<Unloaded>,
     #[serde(skip)]
     advisories: Advisories,
     #[serde(skip)]
@@ -244,6 +249,7 @@ impl Survey {
             }
         }
         self.offered.clone_from(&updates);
+        self.unloaded = watch::unloaded(&report);
         self.patched = report
             .verdicts
             .iter()
@@ -299,6 +305,7 @@ impl Request<'_> {
             restarts,
             offered,
             patched,
+            unloaded: BTreeSet::new(),
             advisories,
             rebuilds: BTreeMap::new(),
             running,

@@ -6,6 +6,7 @@ mod link;
 mod location;
 mod order;
 mod osv;
+pub mod words;
 
 use std::collections::BTreeSet;
 
@@ -55,6 +56,8 @@ pub struct Published {
     pub announcement: Option<Review>,
     /// The keys of the bug reports that it links to.
     pub bugs: Vec<String>,
+    /// For Maven, the words of its title, and the names like those of classes in its details.
+    pub words: BTreeSet<String>,
 }
 
 impl Published {

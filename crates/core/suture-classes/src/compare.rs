@@ -109,7 +109,7 @@ fn compare_without(
             .find_map(|jar| jar.read(&format!("{name}.class")).ok())
             .or_else(|| (input.library)(name))
     };
-    let foreign = imports::copy([&mut old, &mut new], [&library, input.new_library], &mut findings);
+    let mut foreign = imports::copy([&mut old, &mut new], [&library, input.new_library], &mut findings);
     let (renaming, copied) = renaming(&old, &new, &suffix, &mut findings);
     let versions = Versions::new(old, renaming.apply(&new).map_err(unwritable)?, &library);
     let releases = [&old_jar, &new_jar].map(|jar| jar.maven_record()?.remove("version"));
@@ -127,6 +127,7 @@ fn compare_without(
         starts: fields::starts(&versions, &mut findings),
         messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
     };
+    forwarding::admit_foreign(&plan.forwarded, &mut foreign, &mut findings);
     coroutines::check(&versions, &mut findings);
     removed::check(&versions, &mut findings);
     linkage::check([&old_jar, &new_jar], &versions, &mut findings);

@@ -3,11 +3,12 @@
 //! A loaded class can't get another override, so the method that it inherits chooses by the receiver's class.
 //! Nor can a method become synchronized, so its body moves to where it can take the lock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use suture_classfile::access::{ABSTRACT, PRIVATE, STATIC, SYNCHRONIZED};
-use suture_classfile::{Class, Method};
+use suture_classfile::{Class, Method, shown};
 use suture_delta::RefusalCode::VtableChanged;
+use suture_delta::jvm::Fact;
 
 use crate::findings::{Findings, RESTART};
 use crate::names;
@@ -37,6 +38,16 @@ pub(crate) fn forwarded(versions: &Versions<'_>, findings: &mut Findings<'_>) ->
     all
 }
 
+/// Lets those `foreign` classes become hosts that pass calls on. Their loaders must have the overriding classes.
+pub(crate) fn admit_foreign(forwarded: &Forwarded, foreign: &mut BTreeSet<String>, findings: &mut Findings<'_>) {
+    let hosts = forwarded.iter().filter(|([class, ..], _)| foreign.contains(class));
+    for ([class, name, _], overrider) in hosts.flat_map(|(method, all)| all.iter().map(move |own| (method, own))) {
+        let why = format!("overrides a method of {}, whose class loader doesn't have it", names::class(class));
+        findings.refuse_if(vec![Fact::LacksClass(shown(overrider))], &names::member(overrider, name), &why);
+    }
+    foreign.retain(|name| forwarded.keys().all(|[class, ..]| class != name));
+}
+
 /// The classes whose code a loaded class runs in place of a method that it gains.
 fn overridden(
     versions: &Versions<'_>,
@@ -62,7 +73,7 @@ fn overridden(
             found.push(name);
         } else {
             let message = format!(
-                "it newly overrides a method of {} that is in another jar, synchronized or removed",
+                "it newly overrides a method of {} that is in the JDK, synchronized or removed",
                 names::class(&name)
             );
             findings.refuse(VtableChanged, Some(new), &symbol, &message, RESTART);

@@ -1,12 +1,13 @@
 //! Copies the helpers that a fix calls in the new version of another jar: static and final methods, constants and whole classes.
 //!
 //! They join the comparison as additions to classes whose old code stays. So the delta needs no patch of the other jar.
+//! A class whose method the fix newly overrides joins it too, because that method has to pass calls on.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::rc::Rc;
 
-use suture_classfile::access::{FINAL, NATIVE, PRIVATE, STATIC, SYNTHETIC};
+use suture_classfile::access::{ABSTRACT, FINAL, NATIVE, PRIVATE, STATIC, SYNTHETIC};
 use suture_classfile::{Attribute, Class, Entry, Field, Member, Method, shown};
 use suture_delta::jvm::Fact;
 
@@ -102,6 +103,9 @@ impl Search<'_> {
                 .filter(|_| before.is_none())
                 .try_for_each(|name| self.need_class(name, None))?;
             class.methods.iter().filter(|own| !is_kept(own)).try_for_each(|own| self.need_code(own, None))?;
+            let added = class.methods.iter().filter(|own| before.is_some_and(|old| old.method(&own.name, &own.descriptor).is_none()));
+            let overridden: Vec<_> = added.filter_map(|own| self.overridden(class, own)).collect();
+            self.classes.extend(overridden);
         }
         let pair = |name: &String| {
             Some(match (self.class(OLD, name), self.methods.get(name)) {
@@ -114,6 +118,14 @@ impl Search<'_> {
             })
         };
         self.classes.iter().map(pair).collect()
+    }
+
+    /// The class of another jar whose code a new method takes the place of.
+    fn overridden(&self, class: &Class, method: &Method) -> Option<String> {
+        let Method { name, descriptor, access, .. } = method;
+        let above = self.declaring(OLD, &names::of_class(class.parent.as_ref()?, name, descriptor))?;
+        let is_virtual = (access | above.access_of(name, descriptor)?) & (ABSTRACT | PRIVATE | STATIC) == 0;
+        (is_virtual && !name.starts_with('<') && self.is_foreign(&above.name)).then(|| above.name.clone())
     }
 
     /// `helper` is the class of the code, if that is copied.

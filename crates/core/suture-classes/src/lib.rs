@@ -55,6 +55,7 @@ pub use closed_jar::closed_jar_conditions;
 pub use compare::{Input, compare};
 pub use contents::Contents;
 pub use linkage::link_conditions;
+pub use names::outermost;
 pub use resources::is_stamp_or_document;
 pub use state::ChangedResults;
 pub use successors::with_fresh_names;

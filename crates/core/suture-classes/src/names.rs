@@ -49,7 +49,7 @@ pub(crate) fn package(class: &str) -> &str {
 }
 
 /// The class of the source that a nested class is in.
-pub(crate) fn outermost(class: &str) -> &str {
+pub fn outermost(class: &str) -> &str {
     let start = package(class).len();
     class[start..]
         .char_indices()

@@ -34,6 +34,7 @@ struct Entry {
     /// `None` stands for a part of the fix that can't be found.
     commits: Vec<Option<FixLink>>,
     bugs: Vec<String>,
+    words: BTreeSet<String>,
     announcement: Option<Review>,
     blames_toolchain: bool,
 }
@@ -131,6 +132,7 @@ impl Advisories {
                     .map(Some)
                     .collect(),
                 bugs: advisory.bugs.clone(),
+                words: advisory.words.clone(),
                 package,
                 announcement: advisory.announcement.clone(),
                 blames_toolchain: advisory.blames_toolchain,
@@ -393,6 +395,7 @@ impl<'a> History<'a> {
             takes_unconfirmed: false,
             commits,
             names: names.filter(|_| self.ecosystem == "Maven").cloned().collect(),
+            words: self.entries[id].iter().flat_map(|entry| entry.words.clone()).collect(),
             recipe: self.advisories.recipe(id, from).filter(|recipe| recipe.not_affected.is_none()).cloned(),
             version,
             release: is_sound.then_some(release),

@@ -39,6 +39,8 @@ pub struct Made {
     pub ports: PortReviews,
     /// The old code that leaves other vulnerabilities open, but not these.
     pub unrelated_code: UnrelatedCode,
+    /// By build-id and vulnerability, the top-level classes of a jar that an open fix changes.
+    pub classes: BTreeMap<String, BTreeMap<String, BTreeSet<String>>>,
     /// Whether the same inputs would leave the same vulnerabilities open. After a failed download, they may not.
     pub is_conclusive: bool,
 }

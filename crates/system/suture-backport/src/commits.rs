@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use suture_advisory::incoming::{FixLink, Review, mentions};
+use suture_advisory::incoming::{FixLink, Review, mentions, words};
 use suture_advisory::recipe::{Commit, is_inner_path};
 
 use suture_classes::is_stamp_or_document;
 
 use super::git::{Git, History};
 use suture_builder::PortError;
-use suture_builder::changes::{Changes, TestFile, java_tests};
+use suture_builder::changes::{Changes, Content, TestFile, java_tests};
 
 /// A larger commit is a release rather than a fix.
 const FILES_MAX: usize = 500;
@@ -22,6 +22,7 @@ const ASIDE: [&str; 8] =
     ["test", "tests", "testdata", "doc", "docs", "release-notes", ".changelog", ".github"];
 
 /// One commit.
+#[derive(Clone)]
 pub(crate) struct Fetched {
     /// Its changes against its first parent, without documents and the data of tests.
     pub(super) changes: Changes,
@@ -48,17 +49,34 @@ impl Fetched {
     }
 }
 
-/// Remembers the repositories that can't be reached, so that each is waited for once, and the histories of releases.
+/// Remembers the repositories that can't be reached, so that each is waited for once, and all that was fetched.
 #[derive(Default)]
 pub(crate) struct Repositories {
     unreachable: BTreeMap<String, String>,
     histories: BTreeMap<(String, String), History>,
     released: BTreeMap<String, BTreeSet<String>>,
+    commits: BTreeMap<String, Fetched>,
 }
 
 impl Repositories {
     pub(crate) fn fetch(&mut self, commit: &Commit) -> Result<Fetched, PortError> {
-        self.reach(&commit.repository, commit, || fetch(commit))
+        if !self.commits.contains_key(&commit.hash) {
+            let fetched = self.reach(&commit.repository, commit, || fetch(commit))?;
+            self.commits.insert(commit.hash.clone(), fetched);
+        }
+        Ok(self.commits[&commit.hash].clone())
+    }
+
+    /// The changes of these links to the `fixed` release, without tests and documents, whether or not they can be ported.
+    pub(super) fn changes(&mut self, links: &[FixLink], fixed: &str) -> Result<Changes, PortError> {
+        let ([inside, outside], mut all) = (self.resolve(links, fixed)?, Changes::new());
+        for commit in if inside.is_empty() { outside } else { inside } {
+            for (path, sides) in self.fetch(&commit)?.changes {
+                all.entry(path).or_insert(sides);
+            }
+        }
+        all.retain(|path, sides| !is_aside(path) && !is_idle(path, sides));
+        Ok(all)
     }
 
     /// The commits of these links that are in the history of the `fixed` release, and those that only other releases have.
@@ -103,6 +121,28 @@ impl Repositories {
             .flat_map(|(hash, _)| format!("{repository}/commit/{hash}").try_into())
             .map(FixLink::Commit)
             .collect()
+    }
+
+    /// The commits between two releases that have the `wanted` words, and whether that is hardly a coincidence.
+    pub(super) fn describing(
+        &mut self,
+        repository: &str,
+        (wanted, classes): (&BTreeSet<String>, &BTreeSet<&str>),
+        releases: [&str; 2],
+    ) -> (Vec<Commit>, bool) {
+        let [earlier, mut all] =
+            releases.map(|own| self.history(repository, &repository, own).cloned().unwrap_or_default());
+        // Without the earlier tag, the start of the release is unknown.
+        all.retain(|(hash, _)| !earlier.is_empty() && earlier.iter().all(|(other, _)| other != hash));
+        let messages: Vec<_> = all.iter().map(|(_, message)| &**message).collect();
+        let (found, is_sure) = words::matching(wanted, classes, &messages);
+        (
+            found
+                .into_iter()
+                .flat_map(|at| format!("{repository}/commit/{}", all[at].0).try_into())
+                .collect(),
+            is_sure,
+        )
     }
 
     fn history(&mut self, repository: &str, link: &dyn ToString, fixed: &str) -> Result<&History, PortError> {
@@ -211,10 +251,7 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
     for (path, sides) in changes {
         let inner = root.as_ref().and_then(|root| path.strip_prefix(root).ok());
         let is_published = inner.is_some_and(has);
-        let texts = sides.each_ref().map(|side| side.as_deref().unwrap_or_default());
-        let is_idle =
-            is_test(&path) || !is_code(&path) && is_stamp_or_document(&path.to_string_lossy(), texts);
-        if is_idle || is_aside(&path) && !(is_code(&path) && is_published) {
+        if is_idle(&path, &sides) || is_aside(&path) && !(is_code(&path) && is_published) {
             continue;
         }
         // Requirements are not ported, and a missing file may belong to a nested module.
@@ -228,6 +265,11 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
         found.insert(inner.to_owned(), sides);
     }
     Ok(found)
+}
+
+fn is_idle(path: &Path, sides: &[Content; 2]) -> bool {
+    let texts = sides.each_ref().map(|side| side.as_deref().unwrap_or_default());
+    is_test(path) || !is_code(path) && is_stamp_or_document(&path.to_string_lossy(), texts)
 }
 
 pub(super) fn is_test(path: &Path) -> bool {

@@ -1,5 +1,7 @@
 //! The [`Ports`] of a jar from a Maven repository.
 
+mod classes;
+mod finder;
 mod reference;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,53 +10,30 @@ use std::rc::Rc;
 use std::time::Instant;
 
 use suture_advisory::incoming::FixLocation;
-use suture_advisory::recipe::{Releases, Take};
-use suture_classes::graft::changed_sources;
+use suture_advisory::recipe::Take;
+use suture_builder::changes::{Changes, TestFile};
+use suture_builder::maven::Coordinates;
+use suture_builder::maven::rebuild::{Beside, Rebuilder, diff};
+use suture_builder::test_run::{NO_TIME, Outcomes, not_run};
+use suture_builder::{BuildError, ModuleFix, Pair, PortError};
 use suture_classes::jar::Jar;
 use suture_classes::reach::Methods;
 use suture_delta::report::Report;
 use suture_search::Search;
 use suture_text::page::counted;
 
-use self::reference::{Published, Reference};
+use self::finder::{Finder, Fix, tolerated};
+use self::reference::Published;
 use crate::blame::{self, Complaint, Match, Place};
-use crate::commits::Repositories;
-use crate::judge::{Doubt, Role, Source, Test};
-use crate::port::{Port, take_of};
+use crate::judge::{Doubt, Source, Test};
 use crate::text::Merges;
 use crate::{FixState, Ports, Trial, reason};
-use suture_builder::changes::{Changes, TestFile, Upstream as _, differing};
-use suture_builder::maven::rebuild::{Beside, Rebuilder, diff};
-use suture_builder::maven::sources::Sources;
-use suture_builder::maven::{Coordinates, junit};
-use suture_builder::test_run::Outcomes;
-use suture_builder::{BuildError, PortError};
-use suture_builder::{ModuleFix, Pair};
-use suture_builder::{Origins, Release};
 
 /// A change of the running source that may contain a whole fix.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     changes: Changes,
     options: Vec<String>,
-}
-
-/// Why a source gave no candidate.
-#[derive(Clone)]
-struct Missing {
-    why: String,
-    may_be_transient: bool,
-}
-
-/// What is known about one fix before any build.
-struct Fix {
-    reference: Result<Reference, Missing>,
-    /// The change of its recipe or its commits.
-    picked: Changes,
-    tests: Vec<Test>,
-    missing: Vec<Missing>,
-    draft: Option<Take>,
-    is_misplaced: bool,
 }
 
 /// The fixes of one jar.
@@ -68,6 +47,8 @@ pub struct JarFixes {
     published: Published,
     /// The methods of the jar with some changes, unless they don't compile.
     compiled: BTreeMap<Changes, Option<Rc<Methods>>>,
+    /// The results of each suite on the jar with this build-id.
+    outcomes: BTreeMap<(usize, Option<String>), Outcomes>,
     search: Search,
 }
 
@@ -81,67 +62,22 @@ impl JarFixes {
         on_step: &mut dyn FnMut(&str),
     ) -> Result<Self, BuildError> {
         on_step(&format!("fetching the sources of {coordinates}"));
-        let (mut rebuilder, mut git) = (Rebuilder::new(coordinates, running)?, Repositories::default());
+        let mut rebuilder = Rebuilder::new(coordinates, running)?;
         rebuilder.beside = Some(beside);
-        let (sources, mut options, mut fixes) = (&mut rebuilder.sources, Vec::new(), Vec::new());
-        let (mut releases, mut suites, mut published) = (BTreeMap::new(), Vec::new(), Published::default());
-        for fix in locations {
-            let picked = match (&fix.recipe, &fix.release) {
-                (Some(recipe), _) => Some(Port::new(sources)?.of_recipe(recipe, &mut git)),
-                (None, Some(release)) => {
-                    let mut links = fix.commits.clone();
-                    if let Some(repository) =
-                        links.is_empty().then(|| sources.repository()).transpose()?.flatten()
-                    {
-                        links = git.naming(&repository, &fix.names, release);
-                    }
-                    let port = (!links.is_empty()).then(|| Port::new(sources)).transpose()?;
-                    port.map(|port| port.of_commits(&links, release, &mut git))
-                }
-                _ => None,
-            };
-            let is_misplaced = matches!(picked, Some(Err(BuildError::Port(PortError::Misplaced { .. }))));
-            let (picked, mut tests) = (picked.map(tolerated).transpose()?, Vec::new());
-            for file in picked.iter().flatten().flat_map(|port| &port.tests) {
-                let (package, names) = junit::changed_tests(file).unwrap_or_default();
-                let test =
-                    |name| Test { suite: suites.len(), package: package.clone(), name, role: Role::Fix };
-                tests.extend(names.into_iter().map(test));
-                suites.push(file.clone());
-            }
-            let picked = picked.map(|port| port.map(|port| port.changes));
-            let (reference, mut results, mut draft) =
-                (tolerated(Reference::new(sources, &mut published, fix))?, Vec::new(), None);
-            if let Some(release) = fix.release.as_ref().filter(|_| fix.recipe.is_none() && !is_misplaced) {
-                if !releases.contains_key(release) {
-                    on_step(&format!("fetching the sources of {release}"));
-                    releases
-                        .insert(release, (tolerated(backport(sources, release, &mut draft))?, draft.clone()));
-                }
-                draft.clone_from(&releases[release].1);
-                results.push(releases[release].0.clone());
-            }
-            results.extend(picked.clone());
-            let larger = |(reference, port): (&Reference, &Changes)| Ok(reference.completed(port));
-            let larger: Vec<_> = reference.iter().cycle().zip(results.iter().flatten()).map(larger).collect();
-            results.extend(larger.into_iter().filter(|_| fix.recipe.is_none()));
-            let missing = results
-                .iter()
-                .filter_map(|result| result.clone().err())
-                .chain(reference.as_ref().err().cloned())
-                .collect();
-            fixes.push(Fix {
-                reference,
-                picked: picked.and_then(Result::ok).unwrap_or_default(),
-                tests,
-                missing,
-                draft,
-                is_misplaced,
-            });
-            let ports = results.into_iter().flatten().filter(|changes| !changes.is_empty());
-            options.push(ports.map(|changes| Candidate { changes, options: fix.options() }).collect());
+        rebuilder
+            .sources
+            .prefetch(locations.iter().map(|fix| fix.release.as_ref().unwrap_or(&fix.version)))?;
+        let (mut finder, mut options, mut fixes) = (Finder::default(), Vec::new(), Vec::new());
+        for location in locations {
+            let (fix, ports) = finder.find(location, &mut rebuilder.sources, on_step)?;
+            options.push(
+                ports.into_iter().map(|changes| Candidate { changes, options: location.options() }).collect(),
+            );
+            fixes.push(fix);
         }
-        let ((search, candidates), (merges, compiled)) = (Search::among(&options), Default::default());
+        let Finder { suites, published, .. } = finder;
+        let ((search, candidates), (merges, compiled, outcomes)) =
+            (Search::among(&options), Default::default());
         Ok(Self {
             rebuilder,
             merges,
@@ -151,6 +87,7 @@ impl JarFixes {
             suites,
             published,
             compiled,
+            outcomes,
             search,
         })
     }
@@ -174,40 +111,6 @@ impl JarFixes {
     /// Where the old jar lies beside its libraries during each comparison.
     pub fn path(&self) -> PathBuf {
         self.rebuilder.path()
-    }
-}
-
-/// Only an interruption concerns all fixes.
-fn tolerated<T>(result: Result<T, BuildError>) -> Result<Result<T, Missing>, BuildError> {
-    match result {
-        Err(error @ BuildError::Interrupted { .. }) => Err(error),
-        result => Ok(result
-            .map_err(|error| Missing { why: error.to_string(), may_be_transient: error.may_be_transient() })),
-    }
-}
-
-/// All that one release has changed, if its sources show all of that.
-fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> Result<Changes, BuildError> {
-    let Some(releases) = sources.previous(release)?.and_then(|before| Releases::new(&before, release)) else {
-        return Ok(Changes::new());
-    };
-    *draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
-    let before = Release::Maven(sources.running.in_version(&releases.from)?, None);
-    let jars = before.fetch(release, Origins::default(), &mut |_| ())?;
-    let [old, new] = [&jars.pair.old, &jars.pair.new].map(|jar| {
-        Jar::open(jar.as_slice(), jar.len() as u64)
-            .map_err(|error| sources.running.missing(release, error.to_string()))
-    });
-    let trees = [sources.tree(Some(&releases.from))?, sources.tree(Some(release))?];
-    let is_hidden = |file: &String| {
-        !suture_advisory::recipe::is_inner_path(file) || differing(&trees, [file.into()]).is_empty()
-    };
-    let (old, new) = (old?, new?);
-    let changes = Port::new(sources)?.of_releases(&releases)?.changes;
-    let hidden = changed_sources([&old, &new]).into_iter().find(is_hidden);
-    match hidden.map_or_else(|| jars.raised_dependencies(), |file| Ok(vec![file]))?.pop() {
-        Some(file) => Err(PortError::Outside { file }.into()),
-        None => Ok(changes),
     }
 }
 
@@ -365,12 +268,28 @@ impl Ports for JarFixes {
                 self.rebuilder.sources.jar(reference.and_then(|reference| reference.before.as_deref()))?
             }
         };
-        let names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
-        self.rebuilder.test(&jar, &self.suites[tests[0].suite], &names, deadline)
+        let mut names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
+        // Many sources give one jar.
+        let key =
+            (tests[0].suite, Jar::open(jar.as_slice(), jar.len() as u64).map(|own| own.build_id()).ok());
+        let known = self.outcomes.entry(key).or_default();
+        names.retain(|name| known.get(*name).is_none_or(|outcome| *outcome == not_run(NO_TIME)));
+        if !names.is_empty() {
+            known.extend(self.rebuilder.test(&jar, &self.suites[tests[0].suite], &names, deadline)?);
+        }
+        Ok(known.clone())
     }
 
     fn is_misplaced(&self, fix: usize) -> bool {
         self.fixes[fix].is_misplaced
+    }
+
+    fn classes(&self, fix: usize) -> BTreeSet<String> {
+        let Fix { reference, known, .. } = &self.fixes[fix];
+        let of_fix = |reference| {
+            classes::of_fix(known, &self.locations[fix].words, reference, &self.rebuilder.sources)
+        };
+        reference.as_ref().map(of_fix).unwrap_or_default()
     }
 
     fn lacks_source(&self, fix: usize) -> bool {

@@ -153,6 +153,10 @@ pub trait Ports {
     fn is_misplaced(&self, _fix: usize) -> bool {
         false
     }
+    /// The top-level classes that a fix changes, if they are known.
+    fn classes(&self, _fix: usize) -> BTreeSet<String> {
+        BTreeSet::new()
+    }
     /// The state of each fix, after the last trial.
     fn states(&self) -> Vec<FixState>;
     /// The smallest change of upstream that is known to contain a fix, as the start of a recipe.

@@ -59,8 +59,13 @@ pub fn differing(trees: &[PathBuf; 2], files: impl IntoIterator<Item = PathBuf>)
     all.filter(|([old, new], _)| old != new).map(|(sides, file)| (file, sides)).collect()
 }
 
-/// The directory of tests that a Java file is in.
+/// The directory of tests that a Java file is in: `src/test`, or else `test` outside the sources.
 pub fn java_tests(file: &Path) -> Option<&Path> {
     file.extension().filter(|end| *end == "java")?;
-    file.ancestors().find(|directory| directory.ends_with("src/test"))
+    let is_outside = |directory: &&Path| {
+        directory.ends_with("test") && !directory.iter().any(|name| name == "java" || name == "src")
+    };
+    file.ancestors()
+        .find(|directory| directory.ends_with("src/test"))
+        .or_else(|| file.ancestors().filter(is_outside).last())
 }

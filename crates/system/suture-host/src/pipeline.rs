@@ -68,6 +68,9 @@ pub struct Ported {
     /// The old functions in which a goroutine may stay without lacking this fix.
     #[serde(default)]
     pub unrelated: BTreeSet<String>,
+    /// The top-level classes that it changes, if it stays open and they are known.
+    #[serde(default)]
+    pub classes: BTreeSet<String>,
 }
 
 /// The comparisons of a request.

@@ -1,5 +1,6 @@
 //! Finds out which packages, modules, crates and jars running processes are made of.
 
+pub mod classes;
 mod debian;
 mod digests;
 mod jars;

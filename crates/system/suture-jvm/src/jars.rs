@@ -107,7 +107,7 @@ impl Jvm {
     }
 
     /// The classes of each of its jars, such as `org/example/A;org/example/B;`. No name has a semicolon.
-    pub(crate) fn classes_of_jars(&self) -> Vec<String> {
+    pub fn classes_of_jars(&self) -> Vec<(LoadedJar, String)> {
         let of_jar = |jar: &Jar<Window>| {
             // A web archive compresses its jars.
             let stored: BTreeSet<_> = jar.nested().map(|(name, _)| name).collect();
@@ -118,7 +118,7 @@ impl Jvm {
             });
             classes(jar).into_iter().chain(inner).collect()
         };
-        self.search("classes", &of_jar).into_iter().map(|(_, classes)| classes).collect()
+        self.search("classes", &of_jar)
     }
 
     /// The classes in its jars that have the old code of the patch `id`.

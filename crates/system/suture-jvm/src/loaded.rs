@@ -1,4 +1,4 @@
-//! Finds the loaded classes that no known jar has, as after a class loader has closed its jar.
+//! Lists the loaded classes, and finds those that no known jar has, as after a class loader has closed its jar.
 //!
 //! `HotSpot` describes its structures for debuggers (`vmStructs.cpp`). They are read while the JVM runs, without attaching to it.
 
@@ -53,7 +53,7 @@ const TREE: [&str; 4] = [
 
 /// The address of each static field, and the offset of each other one.
 type Layout = BTreeMap<String, u64>;
-/// The names of the classes that have come from files, by their loaders.
+/// The names of classes by their loaders.
 type Loaded = BTreeMap<u64, BTreeSet<String>>;
 
 struct Memory(File);
@@ -137,7 +137,7 @@ impl Memory {
         Ok(classes.into_iter().zip(loaders).collect())
     }
 
-    fn loaded(&self, layout: &Layout) -> io::Result<(Loaded, u64)> {
+    fn loaded(&self, layout: &Layout, is_wanted: fn(&str) -> bool) -> io::Result<(Loaded, u64)> {
         let ([name, length, body], mut loaded) = (fields(layout, NAME)?, Loaded::new());
         let (mut boot, mut count) = (0, 0);
         for (class, loader) in self.classes(layout)? {
@@ -147,9 +147,7 @@ impl Memory {
             let text = String::from_utf8_lossy(&text);
             if text == OBJECT {
                 boot = loader;
-            } else if !NOT_OF_JARS.split(' ').any(|start| text.starts_with(start))
-                && !GENERATED.iter().any(|part| text.contains(part))
-            {
+            } else if is_wanted(&text) {
                 count += usize::from(loaded.entry(loader).or_default().insert(text.into_owned()));
             }
             if count > NAMES_MAX {
@@ -158,6 +156,11 @@ impl Memory {
         }
         Ok((loaded, boot))
     }
+}
+
+fn is_from_jar(class: &str) -> bool {
+    !NOT_OF_JARS.split(' ').any(|start| class.starts_with(start))
+        && !GENERATED.iter().any(|part| class.contains(part))
 }
 
 fn too_many() -> io::Error {
@@ -222,16 +225,28 @@ fn exports(library: File, bias: u64) -> io::Result<BTreeMap<String, u64>> {
 }
 
 impl Jvm {
-    /// The packages of the loaded classes that its [`Self::sources`] don't account for.
-    ///
-    /// `library` is its `libjvm.so`, which is loaded with this `bias`.
-    pub fn packages_without_source(&self, library: File, bias: u64) -> io::Result<BTreeSet<String>> {
+    /// Its classes, and the boot loader.
+    fn read_classes(&self, is_wanted: fn(&str) -> bool) -> io::Result<(Loaded, u64)> {
+        let (library, bias) = self.library().ok_or_else(|| io::Error::other("libjvm.so can't be opened"))?;
         let memory = Memory(File::open(self.path("mem"))?);
         let layout = memory.layout(&exports(library, bias)?)?;
-        let (loaded, boot) =
-            (1..ATTEMPTS).fold(memory.loaded(&layout), |last, _| last.or_else(|_| memory.loaded(&layout)))?;
+        let read = || memory.loaded(&layout, is_wanted);
+        (1..ATTEMPTS).fold(read(), |last, _| last.or_else(|_| read()))
+    }
+
+    /// The names of the classes that any of its loaders has, such as `org/example/Gate`.
+    pub fn loaded_classes(&self) -> io::Result<BTreeSet<String>> {
+        let (loaded, _) =
+            self.read_classes(|class| !class.starts_with('[') && !class.starts_with("java/"))?;
+        Ok(loaded.into_values().flatten().collect())
+    }
+
+    /// The packages of the loaded classes that its [`Self::sources`] don't account for.
+    pub fn packages_without_source(&self) -> io::Result<BTreeSet<String>> {
+        let (loaded, boot) = self.read_classes(is_from_jar)?;
+        let jars: Vec<_> = self.classes_of_jars().into_iter().map(|(_, classes)| classes).collect();
         let directories = self.sources().directories;
-        let mut packages = unaccounted(&loaded, boot, &self.classes_of_jars());
+        let mut packages = unaccounted(&loaded, boot, &jars);
         packages.retain(|package| !directories.iter().any(|directory| directory.has_package(package)));
         Ok(packages.into_iter().map(str::to_owned).collect())
     }
@@ -298,10 +313,8 @@ mod tests {
             let found = [(); 2].map(|()| {
                 host.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
                 let jvm = Jvm::of(host.id().cast_signed()).unwrap();
-                let mapping = jvm.maps.lines().find(|line| line.ends_with("/libjvm.so")).unwrap();
-                let bias = u64::from_str_radix(mapping.split_once('-').unwrap().0, 16).unwrap();
-                let library = File::open(&mapping[mapping.find('/').unwrap()..]).unwrap();
-                let packages = jvm.packages_without_source(library, bias).unwrap();
+                let packages = jvm.packages_without_source().unwrap();
+                assert!(jvm.loaded_classes().unwrap().contains("com/sun/mail/Plugin"));
                 io::Write::write_all(host.stdin.as_mut().unwrap(), b"\n").unwrap();
                 Vec::from_iter(packages).join(" ")
             });

@@ -89,14 +89,28 @@ impl Jvm {
         let patches = &record.listing.patches;
         let is_patched =
             |class: &String| patches.iter().any(|patch| patch.is_on && patch.hosts.contains(class));
+        let loaded = std::cell::LazyCell::new(|| self.loaded_classes());
+        let may_run = |class: &String| loaded.as_ref().map_or(true, |loaded| loaded.contains(class));
         let with_old_code = |patch: &Patch| {
             let copies = patch.is_on.then(|| self.copies(&patch.id, &patch.prints)).into_iter().flatten();
-            let copies = copies.filter(|(_, class)| !is_patched(class));
+            let copies = copies.filter(|(_, class)| !is_patched(class) && may_run(class));
             let copies =
                 copies.map(|(jar, class)| OldCode::Copy(class.replace('/', "."), jar.name().to_owned()));
             (patch.clone(), record.old_code(patch).into_iter().chain(copies).collect())
         };
         Ok(patches.iter().map(with_old_code).collect())
+    }
+
+    /// The shaded copies of the classes that its patches for one jar replace, whether or not they are loaded.
+    pub fn shaded_copies(&self, build: &str) -> Vec<String> {
+        let patches = self.record().map(|record| record.listing.patches).unwrap_or_default();
+        let on = || patches.iter().filter(|patch| patch.is_on);
+        let copies =
+            on().filter(|patch| patch.build_id == build).flat_map(|own| self.copies(&own.id, &own.prints));
+        copies
+            .map(|(_, class)| class)
+            .filter(|class| on().all(|patch| !patch.hosts.contains(class)))
+            .collect()
     }
 
     /// Has the agent read the patched classes from the JVM. [`Self::patches`] then tells of those that lack their fix.

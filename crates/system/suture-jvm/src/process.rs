@@ -100,6 +100,14 @@ impl Jvm {
         named.chain(files.into_iter().filter(is_other).map(|(path, _)| path.to_owned())).collect()
     }
 
+    /// Its `libjvm.so`, and the address of that.
+    pub(crate) fn library(&self) -> Option<(File, u64)> {
+        let line = self.maps.lines().find(|line| line.contains("/libjvm.so"))?;
+        let (range, path) = (line.split(' ').next()?, &line[line.find('/')?..]);
+        let file = reopen(&self.mapped_file(range)?).or_else(|| self.open(&self.inside(Path::new(path))))?;
+        Some((file, u64::from_str_radix(range.split_once('-')?.0, 16).ok()?))
+    }
+
     /// The link to the file of a mapping. Its name lacks the leading zeros that the list of mappings has.
     fn mapped_file(&self, range: &str) -> Option<PathBuf> {
         let (start, end) = range.split_once('-')?;

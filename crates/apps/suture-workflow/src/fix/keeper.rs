@@ -9,6 +9,7 @@ use suture_agent::{BundleStatus, Identity, Probation, Wanted};
 use suture_host::listing::fixes::probe_file;
 use suture_host::{Failure, files};
 use suture_node::StateDirectory;
+use suture_node::unloaded::{self, Unloaded};
 use suture_patch::PatchState;
 use suture_proposal::bundle::{Opened, Record};
 use suture_proposal::daemons::{Daemon, rule, written};
@@ -301,6 +302,27 @@ impl Keeper {
             .and_then(|kept| wait(probation + PATIENCE, || kept.outcome(true)).unwrap_or_else(Some)))
     }
 
+    /// Has the agent watch these classes, in place of the earlier ones of these processes.
+    pub(super) fn watch(
+        self,
+        pids: &[i32],
+        mut all: BTreeSet<Unloaded>,
+        progress: &dyn Progress,
+    ) -> Result<(), Failure> {
+        let processes: Vec<_> = pids.iter().map(|pid| daemons::snapshot(*pid)).collect();
+        let earlier = unloaded::read(&state()).unwrap_or_default().into_iter();
+        all.extend(earlier.filter(|own| !processes.iter().any(|process| own.daemon.has(process))));
+        if all.is_empty() {
+            return Self::end_watch(self.patches.is_empty());
+        }
+        write(&state().unloaded(), 0o600, serde_json::json!(all).to_string())?;
+        self.store(progress)
+    }
+
+    fn end_watch(is_idle: bool) -> Result<(), Failure> {
+        if fs::remove_file(state().unloaded()).is_ok() && is_idle { FIX.stop() } else { Ok(()) }
+    }
+
     /// Reverts the patches that a word names, or all. Other daemons keep a patch that they share with the named one.
     pub(super) fn remove(
         mut self,
@@ -317,6 +339,9 @@ impl Keeper {
         });
         let titles = gone.iter().map(Kept::title).collect();
         if !is_dry {
+            if word.is_none() {
+                Self::end_watch(gone.is_empty())?;
+            }
             self.revert(gone, progress)?;
         }
         Ok(titles)
@@ -402,7 +427,7 @@ impl Keeper {
             let _ = fs::remove_file(probe_file(&file));
             fs::remove_file(&file).map_err(|error| files::unwritable(&file, &error))?;
         }
-        if self.patches.is_empty() {
+        if self.patches.is_empty() && !state().unloaded().exists() {
             FIX.stop()?;
         }
         drop(self.lock);

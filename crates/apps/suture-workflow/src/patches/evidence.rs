@@ -34,6 +34,8 @@ pub(super) struct Evidence<'t> {
     pub(super) ports: PortReviews,
     /// For each ported fix, the old functions that don't keep it from protecting.
     pub(super) unrelated_code: BTreeMap<String, BTreeSet<String>>,
+    /// For each fix of a jar that can't be ported, the classes that it changes.
+    pub(super) classes: BTreeMap<String, BTreeSet<String>>,
     /// Whether nothing has failed that may work another time, such as a download.
     pub(super) is_conclusive: bool,
     /// The results for the code of this file alone.
@@ -58,6 +60,7 @@ impl<'t> Evidence<'t> {
             tests: UpstreamTests::new(),
             ports: PortReviews::new(),
             unrelated_code: BTreeMap::new(),
+            classes: BTreeMap::new(),
             is_conclusive: true,
             delta,
             taken,
@@ -177,6 +180,7 @@ pub(super) fn conclude<'t>(families: impl IntoIterator<Item = Vec<Evidence<'t>>>
         let mut fates = FixStatuses::new();
         for file in &files {
             merge(&mut fates, file.code.clone());
+            made.classes.insert(file.target.build.clone(), file.classes.clone());
         }
         if let Some((id, why)) = halved(&files.iter().map(|file| &file.code).collect::<Vec<_>>()) {
             let half =

@@ -116,8 +116,9 @@ impl Maker<'_> {
             whole.is_conclusive && (ported.is_conclusive || whole.closed().len() >= own.holes.len());
         // Otherwise the reasons would be those of other changes.
         let is_better = !whole.leaves_old_state && whole.closed().len() > closed || !ported.has_verdicts;
+        let classes = ported.classes.clone();
         let mut better = if is_better { whole } else { ported };
-        better.is_conclusive = is_conclusive;
+        (better.is_conclusive, better.classes) = (is_conclusive, classes);
         Ok(better)
     }
 

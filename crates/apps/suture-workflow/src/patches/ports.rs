@@ -61,10 +61,13 @@ impl Maker<'_> {
             evidence.taken.extend(steps.iter().copied().cloned());
             evidence.is_ported = true;
         }
-        for ((step, id), Ported { mut status, draft, tests, review, may_be_transient, unrelated, .. }) in
-            tried.into_iter().zip(results)
+        for (
+            (step, id),
+            Ported { mut status, draft, tests, review, may_be_transient, unrelated, classes, .. },
+        ) in tried.into_iter().zip(results)
         {
             evidence.is_conclusive &= !may_be_transient;
+            evidence.classes.extend((!classes.is_empty()).then(|| (id.clone(), classes)));
             evidence.tests.extend((status == FixStatus::Live).then(|| (id.clone(), tests)));
             if status == FixStatus::Live {
                 let known = evidence.unrelated_code.entry(id.clone()).or_insert_with(|| unrelated.clone());

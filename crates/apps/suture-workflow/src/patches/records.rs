@@ -5,7 +5,7 @@
 
 mod earlier;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{Impact, Scan};
 use suture_fleet_api::software::Service;
+use suture_host::software::classes::VulnerableCode;
 use suture_proposal::bundle::{self, Made};
 use suture_proposal::update::{FixStatus, FixStatuses, PortInputs, Step, Update, merge};
 use suture_trust::Digest;
@@ -45,6 +46,9 @@ struct Record {
     /// The SHA-256 of a team's earlier bundle that has the same patch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     same_as: Option<String>,
+    /// The top-level classes that the fix of a jar changes, if it is open and they are known.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    classes: BTreeSet<String>,
 }
 
 /// The records of one build, by the ids of vulnerabilities.
@@ -90,6 +94,7 @@ fn of_attempt(update: &Update, build: &str, made: &Made, inputs: &str) -> OfBuil
             is_conclusive: made.is_conclusive,
             has_patch: !made.deltas.is_empty(),
             same_as: None,
+            classes: made.classes.get(build).and_then(|all| all.get(id)).cloned().unwrap_or_default(),
         };
         Some((id.clone(), record))
     };
@@ -196,6 +201,14 @@ impl Records {
             let _ = write(&file, 0o600, serde_json::json!(records).to_string());
         }
     }
+}
+
+/// The code of a jar that has a vulnerability. It is the whole jar, unless an attempt with the inputs of `updates` has found less.
+pub(crate) fn vulnerable_code(build: &str, id: &str, updates: &[Update]) -> VulnerableCode {
+    let now: Vec<_> = updates.iter().flat_map(|update| ports(update, build, id)).collect();
+    let record =
+        read::<OfBuild>(&file(Path::new(FIX_STATE), build)).remove(id).filter(|own| own.ports == now);
+    VulnerableCode { build: build.to_owned(), classes: record.map(|own| own.classes).unwrap_or_default() }
 }
 
 /// Marks the vulnerabilities of a service as not affected whose fix an attempt has shown to change nothing in its file.

@@ -1,5 +1,6 @@
 //! The verdicts for the processes of this machine, as `fix` and `ps` show them.
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,14 +8,16 @@ use jiff::Timestamp;
 use serde::Serialize;
 use suture_fleet_api::exposure::PatchEvidence;
 use suture_fleet_api::scan::{AdvisorySource, Impact, Judged, Scan, ScanVerdict, Vulnerability};
-use suture_fleet_api::software::{Acceptance, Component, Gap, LoadedFile, Service};
+use suture_fleet_api::software::{Acceptance, Component, Ecosystem, Gap, LoadedFile, Service};
 use suture_host::listing::fixes::{Fix, InProcess, in_process};
 use suture_host::software::Running;
+use suture_host::software::classes::{Classes, VulnerableCode};
 use suture_proposal::update::Update;
 use suture_text::page::listed;
 
 use super::FoundVersion;
 use crate::ecosystems::registry;
+use crate::patches::records;
 
 /// All verdicts, and all that has none.
 #[derive(Debug, Default, Serialize)]
@@ -45,6 +48,12 @@ pub struct Row {
     /// The verdict.
     #[serde(flatten)]
     pub verdict: ScanVerdict,
+    /// Whether it is open only in classes that their JVMs have not loaded.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub not_loaded: bool,
+    /// Those classes.
+    #[serde(skip)]
+    pub(crate) unloaded: Vec<VulnerableCode>,
     /// What is known about the effect of their patch, if they have one.
     pub evidence: Option<PatchEvidence>,
     /// Why that patch doesn't protect them.
@@ -100,7 +109,19 @@ impl Report {
                 };
                 let closed = patches.iter().filter(|patch| patch.fix.record.is_some());
                 withdrawn.extend(closed.flat_map(|patch| patch.fix.vulnerabilities.iter().cloned()));
+                let classes = LazyCell::new(|| Classes::of(*pid));
                 for (id, judged) in scan.assess(service, &is_patched, Timestamp::now()).verdicts {
+                    let is_open = judged.verdict == ScanVerdict::Open;
+                    let mut unloaded = is_open
+                        .then(|| open_code(scan, service, id, &is_patched, current))
+                        .flatten()
+                        .unwrap_or_default();
+                    if !unloaded
+                        .iter()
+                        .all(|code| classes.as_ref().and_then(|own| own.loaded(code)) == Some(Vec::new()))
+                    {
+                        unloaded.clear();
+                    }
                     let (evidence, obstacle) = evidence(scan, service, &judged, &patches).unzip();
                     let obstacle = obstacle.flatten();
                     let closing = patches.iter().filter(|patch| {
@@ -114,25 +135,33 @@ impl Report {
                         doubts.min().flatten().filter(|_| evidence == Some(PatchEvidence::Applied));
                     let stale = patches
                         .iter()
-                        .filter(|patch| {
-                            judged.verdict == ScanVerdict::Open && patch.fix.closes(service, judged.file, id)
-                        })
+                        .filter(|patch| is_open && patch.fix.closes(service, judged.file, id))
                         .find_map(|patch| changed_input(patch.fix, judged.file, id));
-                    let row = rows.entry((id, judged.verdict.clone(), evidence)).or_insert_with(|| Row {
-                        evidence,
-                        obstacle: obstacle.filter(|_| stale.is_none()),
-                        stale,
-                        doubt,
-                        unconfirmed: unconfirmed.map(str::to_owned),
-                        ..Row::of(scan, service, judged)
-                    });
+                    let row = rows
+                        .entry((id, judged.verdict.clone(), evidence, unloaded.is_empty()))
+                        .or_insert_with(|| Row {
+                            not_loaded: !unloaded.is_empty(),
+                            unloaded,
+                            evidence,
+                            obstacle: obstacle.filter(|_| stale.is_none()),
+                            stale,
+                            doubt,
+                            unconfirmed: unconfirmed.map(str::to_owned),
+                            ..Row::of(scan, service, judged)
+                        });
                     row.pids.push(*pid);
                 }
             }
             verdicts.extend(rows.into_values());
         }
         verdicts.sort_by_cached_key(|row: &Row| {
-            (row.verdict.clone(), Reverse(row.vulnerability.rank()), row.id.clone(), row.evidence)
+            (
+                row.verdict.clone(),
+                row.not_loaded,
+                Reverse(row.vulnerability.rank()),
+                row.id.clone(),
+                row.evidence,
+            )
         });
         let unchecked = Unchecked::of(scan, running.iter().map(|running| &running.service));
         let listed: BTreeSet<_> = scan.vulnerabilities.keys().flat_map(|id| scan.names(id)).collect();
@@ -144,6 +173,30 @@ impl Report {
     pub fn is_open(&self) -> bool {
         self.verdicts.iter().any(|row| row.verdict == ScanVerdict::Open)
     }
+}
+
+/// The code of each file in which a vulnerability is open, if all of them are jars.
+fn open_code(
+    scan: &Scan,
+    service: &Service,
+    id: &str,
+    is_patched: &dyn Fn(&LoadedFile, &str) -> bool,
+    updates: &[Update],
+) -> Option<Vec<VulnerableCode>> {
+    let mut all = Vec::new();
+    for file in &service.files {
+        let findings = scan.files.get(&service.key_of(file)).into_iter().flat_map(|own| &own.findings);
+        for finding in findings.filter(|own| own.id == id && !matches!(own.impact, Impact::NotAffected(_))) {
+            if finding.component.ecosystem != Ecosystem::Maven
+                || file.patched_from().contains(&finding.component)
+            {
+                return None;
+            } else if !scan.names(id).any(|name| is_patched(file, name)) {
+                all.push(records::vulnerable_code(&file.build, id, updates));
+            }
+        }
+    }
+    Some(all)
 }
 
 /// The best evidence for a verdict among the patches of a process.
@@ -199,6 +252,8 @@ impl Row {
             vulnerability: scan.vulnerabilities.get(&finding.id).cloned().unwrap_or_default(),
             next: (verdict == ScanVerdict::Open).then_some(next),
             verdict,
+            not_loaded: false,
+            unloaded: Vec::new(),
             evidence: None,
             obstacle: None,
             stale: None,

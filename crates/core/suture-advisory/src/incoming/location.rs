@@ -40,6 +40,9 @@ pub struct FixLocation {
     /// The ids of the vulnerability and of its bug reports, which the commits of a jar's fix may name.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub names: BTreeSet<String>,
+    /// The words by which its advisories describe a jar's vulnerability. Some may be the names of classes.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub words: BTreeSet<String>,
     /// The recipe for the running version. It takes the place of all other sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<Recipe>,

@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::words::{WORDS_MAX, is_class_name, words};
 use super::{Published, compare, items, text};
 
 /// One package of an advisory.
@@ -309,6 +310,12 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
             .map(str::to_owned)
             .collect(),
         bugs: items(&file["references"]).filter_map(bug).collect(),
+        words: words(text(&file["summary"]))
+            .chain(words(text(&file["details"])).filter(|word| is_class_name(word)))
+            .filter(|_| is_maven)
+            .take(WORDS_MAX)
+            .map(str::to_owned)
+            .collect(),
         ..Published::default()
     };
     Ok(published.scored(

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use suture_advisory::incoming::FixLocation;
+use suture_advisory::incoming::{FixLocation, mentions};
 use suture_classes::reach::{Ids, Methods};
 
 use crate::judge::Doubt;
@@ -31,13 +31,13 @@ impl Published {
 }
 
 pub(super) struct Reference {
-    release: String,
+    pub(super) release: String,
     /// The release before that, if it is known.
     pub(super) before: Option<String>,
     /// The sources of the running and the fixed version.
     trees: [PathBuf; 2],
-    running: Rc<Methods>,
-    fixed: Rc<Methods>,
+    pub(super) running: Rc<Methods>,
+    pub(super) fixed: Rc<Methods>,
     /// The methods that the fixing release changes.
     changed: Ids,
 }
@@ -73,6 +73,25 @@ impl Reference {
         differing(&self.trees, files.map(PathBuf::from).chain(port.keys().cloned()))
     }
 
+    /// A port with the files that it names, if upstream has added them since the running version.
+    pub(super) fn with_new_files(&self, mut port: Changes) -> Changes {
+        let mut new = &self.fixed.files() - &self.running.files();
+        new.retain(|file| {
+            suture_advisory::recipe::is_inner_path(file) && !port.contains_key(Path::new(file))
+        });
+        let mut texts: Vec<_> = port.values().filter_map(|[_, text]| text.clone()).collect();
+        while let Some(text) = texts.pop() {
+            let text = String::from_utf8_lossy(&text);
+            let is_named = |file: &&str| {
+                Path::new(file).file_stem().is_some_and(|name| mentions(&text, &name.to_string_lossy()))
+            };
+            let added = differing(&self.trees, new.extract_if(.., is_named).map(PathBuf::from));
+            texts.extend(added.values().filter_map(|[_, text]| text.clone()));
+            port.extend(added);
+        }
+        port
+    }
+
     /// `ports` are the port in its trial and by itself, and `picked` is the jar with its commits or its recipe.
     pub(super) fn doubt(&self, ports: &[(Changes, Rc<Methods>)], picked: Option<&Methods>) -> Option<Doubt> {
         if self.changed.is_empty() {
@@ -92,6 +111,12 @@ impl Reference {
         }
         // A test can't stand in for a change of the release that the commits' own methods lead to.
         let own = picked.map(|picked| &picked.changed(&self.running) & &self.changed).unwrap_or_default();
+        tracing::debug!(
+            release = self.release,
+            own = ?self.fixed.shown(&own),
+            near = ?[1, 2, 3, 4, usize::MAX].map(|depth| self.fixed.shown(&(&self.fixed.callees(own.clone(), depth) & &(&untouched & &lacking))).into_iter().take(8).collect::<Vec<_>>()),
+            "REACH"
+        );
         let is_testable =
             !own.is_empty() && self.fixed.callees(own, usize::MAX).is_disjoint(&(&untouched & &lacking));
         Doubt::about(&self.release, &self.fixed.shown(&lacking), is_testable)

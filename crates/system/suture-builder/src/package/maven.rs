@@ -171,17 +171,31 @@ pub(super) fn coordinates(Component { name, version, .. }: &Component, path: &st
     format!("{name}:{version}{}", classifier.unwrap_or_default())
 }
 
-fn write_project(dependencies: &str, into: &Path) -> Result<(), BuildError> {
+fn write_project(name: &str, content: &str, into: &Path) -> Result<(), BuildError> {
     let project = format!(
-        "<project><modelVersion>4.0.0</modelVersion><groupId>suture</groupId><artifactId>fix</artifactId><version>1</version>\
-         <dependencies>{dependencies}</dependencies></project>"
+        "<project><modelVersion>4.0.0</modelVersion><groupId>suture</groupId><artifactId>{name}</artifactId><version>1</version>\
+         {content}</project>"
     );
-    std::fs::write(into.join("pom.xml"), project).map_err(BuildError::doing("fetching the jars"))
+    sources::write(&into.join("pom.xml"), project.as_bytes()).map_err(BuildError::doing("fetching the jars"))
 }
 
 fn copy_dependencies(dependencies: &str, into: &Path) -> Result<Result<(), String>, BuildError> {
-    write_project(dependencies, into)?;
+    write_project("fix", &format!("<dependencies>{dependencies}</dependencies>"), into)?;
     watched(&mut |_| (), |watch, _| maven(watch, &[format!("{PLUGIN}:copy-dependencies")], into))
+}
+
+/// Copies each list into a directory of its own, if it can. Starting Maven takes longer than most lists do.
+fn copy_each(lists: &[String], into: &Path) -> Result<Vec<PathBuf>, BuildError> {
+    let (mut modules, mut directories) = (String::new(), Vec::new());
+    for (at, list) in lists.iter().enumerate() {
+        let name = format!("list{at}");
+        write_project(&name, &format!("<dependencies>{list}</dependencies>"), &into.join(&name))?;
+        modules.extend(["<module>", &name, "</module>"]);
+        directories.push(into.join(name));
+    }
+    write_project("fix", &format!("<packaging>pom</packaging><modules>{modules}</modules>"), into)?;
+    let arguments = ["--fail-never", &format!("{PLUGIN}:copy-dependencies")];
+    watched(&mut |_| (), |watch, _| maven(watch, &arguments, into)).map(|_| directories)
 }
 
 /// The inner error is what Maven says.

@@ -107,7 +107,18 @@ impl Trials<'_> {
             let may_be_transient = matches!(status, FixStatus::Open(_))
                 && (had_transient_failure || self.fixes.lacks_source(fix));
             let is_misplaced = self.fixes.is_misplaced(fix);
-            results.push(Ported { status, draft, tests, review, may_be_transient, is_misplaced, unrelated });
+            let classes =
+                if matches!(status, FixStatus::Open(_)) { self.fixes.classes(fix) } else { BTreeSet::new() };
+            results.push(Ported {
+                status,
+                draft,
+                tests,
+                review,
+                may_be_transient,
+                is_misplaced,
+                unrelated,
+                classes,
+            });
         }
         Ok(Outcome::Ported(results, best.map(|(built, _)| Box::new(built))))
     }

@@ -202,9 +202,7 @@ fn first_mapping<'t>(target: &'t TargetProcess, module: &Module) -> io::Result<&
 
 /// The classes that a JVM runs although it has none of their jars open or on its class path.
 fn classes_without_source(target: &TargetProcess) -> BTreeSet<Gap> {
-    let library = target.modules.iter().find(|module| module.name.starts_with("libjvm.so"));
-    let Some((jvm, library)) = Jvm::of(target.pid).zip(library) else { return BTreeSet::new() };
-    let file = first_mapping(target, library).and_then(|mapping| target.mapped_file(mapping));
+    let Some(jvm) = Jvm::of(target.pid) else { return BTreeSet::new() };
     let gap = |package: &String| {
         let project = package.split('/').take(3).collect::<Vec<_>>().join(".");
         Gap::new(
@@ -217,7 +215,7 @@ fn classes_without_source(target: &TargetProcess) -> BTreeSet<Gap> {
             "unload unused loaders with `jcmd PID GC.run`, or accept the gap in /etc/suture/scan.toml",
         )
     };
-    match file.and_then(|file| jvm.packages_without_source(file, library.bias)) {
+    match jvm.packages_without_source() {
         Ok(packages) => packages.iter().take(PACKAGES_MAX).map(gap).collect(),
         Err(error) => {
             let reason = format!("the classes that the JVM has loaded can't be listed: {error}");

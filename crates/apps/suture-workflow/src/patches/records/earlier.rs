@@ -22,6 +22,7 @@ fn record(status: FixStatus, fixed_in: Option<String>) -> Record {
         inputs: String::new(),
         is_conclusive: false,
         same_as: None,
+        classes: std::collections::BTreeSet::new(),
         has_patch: false,
     }
 }

@@ -103,6 +103,9 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
             })?;
         }
     }
+    if !args.dry_run {
+        survey.watch_unloaded(due > 0, console)?;
+    }
     let planned = if args.dry_run { installs.as_slice() } else { &[] };
     console.answer(&document(Answer { survey: &survey, installs: &installs }), |look| {
         if console.is_verbose {

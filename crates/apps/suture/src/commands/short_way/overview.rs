@@ -48,7 +48,7 @@ impl Entry {
             (_, Some(None)) => ("to build", row.evidence_text()),
             _ => ("", row.evidence_text().or_else(|| row.next.clone())),
         };
-        let (state, tone) = verdicts::state(&row.verdict);
+        let (state, tone) = verdicts::state(row);
         let tone = if row.unconfirmed.is_some() { Tone::Warn } else { tone };
         let process = if names_process { row.process.as_str() } else { "" };
         let cells = [

@@ -16,7 +16,7 @@ const NAMES_MAX: usize = 12;
 /// `finding` is the update with its fix, if it has one.
 pub(super) fn tell(page: &mut Page, row: &Row, finding: Option<&Finding>) {
     page.heading(&clean(&titled(&row.id, &row.vulnerability)));
-    let (state, tone) = state(&row.verdict);
+    let (state, tone) = state(row);
     let pids: Vec<_> = row.pids.iter().map(i32::to_string).collect();
     line(page, state, tone, &format!("in {} ({}), {}", row.process, listed(&pids, 4), row.path));
     let mut fact = |mark: &str, texts: Vec<String>| {

@@ -15,8 +15,9 @@ pub(super) fn line(page: &mut Page, mark: &str, tone: Tone, text: &str) {
 }
 
 /// The name of a verdict, and its colour.
-pub(super) fn state(verdict: &ScanVerdict) -> (&'static str, Tone) {
-    match verdict {
+pub(super) fn state(row: &Row) -> (&'static str, Tone) {
+    match row.verdict {
+        ScanVerdict::Open if row.not_loaded => ("not loaded", Tone::Warn),
         ScanVerdict::Open => ("open", Tone::Bad),
         ScanVerdict::Accepted(_) => ("accepted", Tone::Warn),
         ScanVerdict::Deferred => ("deferred", Tone::Warn),
@@ -70,7 +71,11 @@ pub(super) fn update(
             (_, Some(FixStatus::NotInProgram)) => {
                 ("not affected", Tone::Faint, Some("the fix changes no code that runs".to_owned()))
             }
-            (_, Some(FixStatus::Open(why))) => ("open", Tone::Bad, Some(why.clone())),
+            (_, Some(FixStatus::Open(why))) => {
+                let (mark, tone) =
+                    row.filter(|row| row.not_loaded).map_or(("open", Tone::Bad), |row| state(row));
+                (mark, tone, Some(why.clone()))
+            }
         };
         let key = (state, row.and_then(|row| row.next.as_ref()));
         match groups.iter_mut().find(|(known, _)| *known == key) {
@@ -124,8 +129,8 @@ pub(crate) fn report(page: &mut Page, report: &Report, is_shown: &dyn Fn(&Row) -
             }
             (ScanVerdict::Deferred, _) => {}
             (_, Some((last, names)))
-                if (&last.id, &last.verdict, last.evidence, &last.next)
-                    == (&row.id, &row.verdict, row.evidence, &row.next) =>
+                if (&last.id, &last.verdict, last.not_loaded, last.evidence, &last.next)
+                    == (&row.id, &row.verdict, row.not_loaded, row.evidence, &row.next) =>
             {
                 _ = names.insert(place);
             }
@@ -137,12 +142,12 @@ pub(crate) fn report(page: &mut Page, report: &Report, is_shown: &dyn Fn(&Row) -
     }
     for (row, names) in places {
         let title = titled(&row.id, &row.vulnerability);
+        let (mark, tone) = state(row);
         match &row.verdict {
-            ScanVerdict::Patched => line(page, "patched", Tone::Good, &title),
             ScanVerdict::Accepted(acceptance) => {
-                line(page, "accepted", Tone::Warn, &format!("{title}; {}", accepted(acceptance)));
+                line(page, mark, tone, &format!("{title}; {}", accepted(acceptance)));
             }
-            _ => line(page, "open", Tone::Bad, &title),
+            _ => line(page, mark, tone, &title),
         }
         let (component, names) = (&row.component, listed(&Vec::from_iter(names), 4));
         line(page, "  in", Tone::Faint, &format!("{} {} of {names}", component.name, component.version));
@@ -181,11 +186,9 @@ pub(crate) fn report(page: &mut Page, report: &Report, is_shown: &dyn Fn(&Row) -
 pub(super) fn totals(report: &Report) -> String {
     let mut seen = BTreeSet::new();
     let words = report.verdicts.iter().filter(|row| seen.insert(&row.id)).map(|row| match row.verdict {
-        ScanVerdict::Open => "open",
-        ScanVerdict::Accepted(_) => "accepted",
+        ScanVerdict::Open if row.not_loaded => "open but not loaded",
         ScanVerdict::Deferred => "without a fix from the distribution (--json lists them)",
-        ScanVerdict::Patched => "patched",
-        ScanVerdict::NotAffected(_) => "not affected",
+        _ => state(row).0,
     });
     let words: Vec<_> = words.collect();
     let counts: Vec<_> =

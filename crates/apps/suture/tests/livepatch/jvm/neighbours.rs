@@ -16,7 +16,7 @@ class Gate { static String check(StringBuilder line) { return line.append(new Ma
 "#;
 
 #[test]
-fn a_shaded_copy_is_named_until_it_has_a_patch_of_its_own() {
+fn a_loaded_shaded_copy_is_named_until_it_has_a_patch_of_its_own() {
     let (pair, shaded) = (jars(GATE, 8), jars(&GATE.replace("// app/", "// shaded/"), 8));
     pair.diff();
     shaded.diff();
@@ -29,7 +29,9 @@ fn a_shaded_copy_is_named_until_it_has_a_patch_of_its_own() {
         assert_eq!(target.ask("idle"), "idle");
         target
     };
-    let both = with(&[&pair.old, &shaded.old]);
+    let mut both = with(&[&pair.old, &shaded.old]);
+    done(&pair, &["apply"], &both);
+    assert_eq!(both.ask("load shaded.Gate"), "load");
     assert_eq!(pair.operate(&["apply"], &both, &[]).exit, Some(6));
     let old_code = || pair.ps(&both)["patches"][0]["old_code"].clone();
     assert_eq!(
@@ -49,7 +51,9 @@ fn a_shaded_copy_is_named_until_it_has_a_patch_of_its_own() {
     let [pair, other] =
         [&source, &source.replace("// app/", "// shaded/").replace("«1|2»", "0")].map(|text| jars(text, 8));
     pair.diff();
-    assert_eq!(pair.operate(&["apply"], &with(&[&pair.old, &other.old]), &[]).exit, Some(6));
+    let mut both = with(&[&pair.old, &other.old]);
+    assert_eq!(both.ask("load shaded.Gate"), "load");
+    assert_eq!(pair.operate(&["apply"], &both, &[]).exit, Some(6));
 }
 
 /// Makes `rewriter.jar`, `suture-agent.so`, and the old `Gate.class`.

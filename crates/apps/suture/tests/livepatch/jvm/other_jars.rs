@@ -35,6 +35,12 @@ class Unused { static String word() { return "shut"; } }
 public class Paths { public String toString() { return «"open"|core.Text.isBad("../a") + " " + new core.Text().size() + " " + core.Rule.of(2)»; } }
 // lib/Hooked
 public class Hooked { public String toString() { return «"open"|new core.Text().hook()»; } }
+// lib/Strict
+public class Strict extends core.Base { «|@Override protected String rule(int size) { return size > 1 ? "shut" : super.rule(size); }» }
+// lib/Plain
+public class Plain extends core.Base {}
+// core/Base
+public class Base { private String word = "open"; protected String rule(int size) { return word; } public String toString() { return rule(1) + " " + rule(2); } }
 // core/Text
 public class Text { private final int size = 3; public int version() { return «1|2»; }
     «|private static final java.util.regex.Pattern UP = java.util.regex.Pattern.compile("[.][.]");
@@ -113,6 +119,25 @@ fn a_jar_that_its_loader_has_closed_is_patched_unless_the_fix_needs_a_class_from
         choose(&pair, "Gate");
         refused(&pair, &["apply"], &target, "unresolved-symbol", "lib.Unused");
     }
+}
+
+#[test]
+fn a_new_override_of_the_method_of_another_jar_goes_live() {
+    let pair = split(SOURCE);
+    choose(&pair, "Strict");
+    for is_loaded in [true, false] {
+        let mut target = start_with(INSTALLED, &pair, "old/lib.jar:old/core.jar");
+        assert!(!is_loaded || target.ask("Strict") == "open open");
+        done(&pair, &["apply"], &target);
+        assert_eq!([target.ask("Strict"), target.ask("Plain")], ["open shut", "open open"]);
+        assert!(target.is_protected());
+        done(&pair, &["revert"], &target);
+        assert_eq!(target.ask("Strict"), "open open");
+    }
+    // The loader of the other jar can't see the override.
+    let mut target = start_with(INSTALLED, &pair, "old/core.jar");
+    assert_eq!([target.ask("load core.Base"), target.ask("old/lib.jar")], ["load", "old/lib.jar"]);
+    refused(&pair, &["apply"], &target, "unresolved-symbol", "lib.Strict");
 }
 
 fn helpers(version: &str) {

@@ -1,6 +1,7 @@
 //! Compiles some source files of a jar in the sandbox, without and with a fix. No build of the project runs.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use suture_classes::jar::Jar;
 use suture_text::page::clean;
 
 use super::sources::{files, write};
-use crate::changes::{Changes, read};
+use crate::changes::{Changes, Content, read};
 use crate::error::{BuildError, PackageError, PortError};
 use crate::package::{tool, watched};
 use crate::sandbox::{self, Mount, Sandbox};
@@ -30,8 +31,13 @@ fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
     BuildError::doing("compiling the fix")
 }
 
+/// The options for the language, and the source files with their contents.
+type Job = (String, Vec<(PathBuf, Content)>);
+
 pub(super) struct Compiler {
     home: PathBuf,
+    /// Most trials repeat the files of an earlier one.
+    made: RefCell<BTreeMap<Job, Files>>,
 }
 
 impl Compiler {
@@ -42,7 +48,27 @@ impl Compiler {
         let program =
             named.into_iter().chain(wrappers::find("javac")).find_map(|path| path.canonicalize().ok());
         let home = program.and_then(|program| Some(program.ancestors().nth(2)?.to_owned()));
-        Ok(Self { home: home.ok_or(PackageError::ToolMissing { name: "javac".to_owned() })? })
+        Ok(Self::at(home.ok_or(PackageError::ToolMissing { name: "javac".to_owned() })?))
+    }
+
+    fn at(home: PathBuf) -> Self {
+        Self { home, made: RefCell::default() }
+    }
+
+    /// The JDKs that are installed beside it, the newest first, unless other users can change them.
+    pub(super) fn others(&self) -> Vec<Self> {
+        let entries = self.home.parent().into_iter().flat_map(fs::read_dir).flatten().flatten();
+        let mut homes: BTreeSet<_> = entries.flat_map(|entry| entry.path().canonicalize()).collect();
+        homes.retain(|home| {
+            let javac = home.join("bin/javac");
+            *home != self.home && javac.is_file() && suture_os::owners::others_may_replace(&javac).is_none()
+        });
+        let feature = |jdk: &Self| jdk.version().split('.').next()?.parse::<u16>().ok();
+        let mut all: Vec<_> = homes.into_iter().map(Self::at).collect();
+        all.retain(|jdk| feature(jdk).is_some() && feature(jdk) != feature(self));
+        all.sort_by_cached_key(|jdk| std::cmp::Reverse(feature(jdk)));
+        all.dedup_by_key(|jdk| feature(jdk));
+        all
     }
 
     /// A sandbox with the JDK, whose compiler is `$JAVAC`.
@@ -81,7 +107,15 @@ impl Compiler {
         let attempt = |language: String| {
             let mut changes = changes.clone();
             loop {
-                let compile = |side| self.compile(&changes, side, &language, path);
+                let compile = |side: usize| {
+                    let files = changes.iter().map(|(file, sides)| (file.clone(), sides[side].clone()));
+                    let job = (language.clone(), files.collect());
+                    if !self.made.borrow().contains_key(&job) {
+                        let made = self.compile(&changes, side, &language, path)?;
+                        self.made.borrow_mut().insert(job.clone(), made);
+                    }
+                    Ok::<_, BuildError>(self.made.borrow()[&job].clone())
+                };
                 let (twin, fixed) = (compile(0)?, compile(1)?);
                 if !add_users(&mut changes, tree, &graft::changed_constants(&twin, &fixed)) {
                     return graft::graft(&jar, &twin, &fixed).map_err(|Mismatch { path, why }| {

@@ -20,11 +20,18 @@ use crate::wrappers::quoted;
 
 /// It has the engines for `JUnit` 3 to 5, and runs on Java 8.
 pub(super) const LAUNCHER: &str = "org.junit.platform:junit-platform-console-standalone:1.13.4";
+const SOURCE: &str = "/tmp/work/source";
 const QUICK_START: &str = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData";
+
+/// The directory of the default package.
+fn source_path(file: &Path) -> Option<PathBuf> {
+    let root = java_tests(file)?;
+    Some(if file.starts_with(root.join("java")) { root.join("java") } else { root.to_owned() })
+}
 
 /// The name of the class in a file.
 fn class(file: &Path) -> Option<String> {
-    let inner = file.strip_prefix(java_tests(file)?.join("java")).ok()?.with_extension("");
+    let inner = file.strip_prefix(source_path(file)?).ok()?.with_extension("");
     Some(inner.to_str()?.replace('/', "."))
 }
 
@@ -81,29 +88,34 @@ pub(super) fn run(
             "/tmp/classes",
             Mount::Writable(files::writable(scratch.path().join("classes")).map_err(failed())?),
         );
+        let sources = Path::new(SOURCE).join(source_path(&file.path).unwrap_or_default());
         sandbox.set(
             "CLASSPATH",
             format!(
-                "/tmp/classes:{}:{}",
+                "/tmp/classes:{}:{}:{}",
                 root.join("resources").display(),
+                sources.display(),
                 libraries.replace("../", "/tmp/work/")
             ),
         );
         let script = format!(
             "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {} {}",
             QUICK_START.replace(' ', " -J"),
-            quoted(&root.join("java")),
-            quoted(&Path::new("/tmp/work/source").join(&file.path))
+            quoted(&sources),
+            quoted(&Path::new(SOURCE).join(&file.path))
         );
-        let built = test_run::compile(watch, (&sandbox, &script), deadline).map_err(failed())?;
+        if let Err(output) = test_run::compile(watch, (&sandbox, &script), deadline).map_err(failed())? {
+            let (_, said) = first_error(&output.replace(&format!("{}/", sources.display()), ""), "");
+            let outcome = not_run(&format!("it doesn't compile: {said}"));
+            return Ok(names.iter().map(|name| ((*name).to_owned(), outcome.clone())).collect());
+        }
+        // Tests name their files by paths from the directory of their module.
+        let top = if root.ends_with("src/test") { suture_os::files::directory_of(&root) } else { &root };
         let outcome = |name: &&str| {
-            if let Err(output) = &built {
-                let (_, said) = first_error(&output.replace(&format!("{}/java/", root.display()), ""), "");
-                return Ok(((*name).to_owned(), not_run(&format!("it doesn't compile: {said}"))));
-            }
             let script = format!(
-                "cd /var/tmp && \"${{JAVAC%c}}\" {QUICK_START} -ea org.junit.platform.console.ConsoleLauncher execute \
-                 --disable-banner --details=summary --select-class={} --include-methodname={}",
+                "cd /var/tmp && ln -sf {} . && \"${{JAVAC%c}}\" {QUICK_START} -ea org.junit.platform.console.ConsoleLauncher \
+                 execute --disable-banner --details=summary --select-class={} --include-methodname={}",
+                quoted(top),
                 quoted(class.as_ref()),
                 quoted(format!(".*#{name}").as_ref())
             );
@@ -121,12 +133,15 @@ fn lay_out(file: &TestFile, jar: &Path, work: &Path) -> io::Result<(PathBuf, Str
     let (source, root) = (work.join("source"), java_tests(&file.path).unwrap_or(Path::new("")));
     if let Some(archive) = file.archive.as_deref() {
         let archive = Jar::open(archive, archive.len() as u64).map_err(io::Error::other)?;
-        for name in archive.names().filter(|name| is_inner_path(name) && Path::new(name).starts_with(root)) {
+        // All jars are on the class path.
+        let is_needed =
+            |name: &&str| Path::new(name).starts_with(root) && !name.ends_with("/module-info.java");
+        for name in archive.names().filter(|name| is_inner_path(name)).filter(is_needed) {
             write(&source.join(name), &archive.read(name).map_err(io::Error::other)?)?;
         }
     }
     write(&source.join(&file.path), file.sides[1].as_deref().unwrap_or_default())?;
-    Ok((Path::new("/tmp/work/source").join(root), copy_libraries(jar, work)?))
+    Ok((Path::new(SOURCE).join(root), copy_libraries(jar, work)?))
 }
 
 #[cfg(test)]
@@ -145,5 +160,7 @@ mod tests {
         let sides = [text(1, ""), text(2, "  public void testNew() throws Exception {\n    c();\n  }\n")];
         let tests = changed_tests(&TestFile::new(("core/src/test/java/org/T.java".into(), sides)));
         assert_eq!(tests, Some(("org.T".into(), vec!["testNew".into(), "slow".into()])));
+        let classes = ["test/org/test/T.java", "java/org/test/T.java"].map(|file| class(file.as_ref()));
+        assert_eq!(classes, [Some("org.test.T".into()), None]);
     }
 }

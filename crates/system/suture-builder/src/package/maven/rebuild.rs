@@ -22,6 +22,10 @@ fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
     BuildError::doing("changing the source of the jar")
 }
 
+fn has_no_twin<T>(result: &Result<T, BuildError>) -> bool {
+    matches!(result, Err(BuildError::Port(PortError::NoTwin { .. })))
+}
+
 /// Reads the jars of the processes that run a jar.
 pub type Beside = Box<dyn FnOnce() -> Vec<Vec<u8>>>;
 
@@ -109,8 +113,7 @@ impl Rebuilder {
             ),
         };
         let mut new = self.compiler.rebuild((old, &path), &tree, changes);
-        let has_no_twin = matches!(new, Err(BuildError::Port(PortError::NoTwin { .. })));
-        let others = self.beside.take_if(|_| has_no_twin).map(|read| read()).unwrap_or_default();
+        let others = self.beside.take_if(|_| has_no_twin(&new)).map(|read| read()).unwrap_or_default();
         if !others.is_empty() {
             // These names sort last, so the libraries of the POM come first.
             for (at, content) in
@@ -119,6 +122,15 @@ impl Rebuilder {
                 write(&self.libraries.path().join(format!("~{at}.jar")), content).map_err(failed())?;
             }
             new = self.compiler.rebuild((old, &path), &tree, changes);
+        }
+        let mut version = self.compiler.version();
+        // Some code comes out as it was published only with the compiler that its makers have used.
+        for other in has_no_twin(&new).then(|| self.compiler.others()).into_iter().flatten() {
+            let result = other.rebuild((old, &path), &tree, changes);
+            if !has_no_twin(&result) {
+                (new, version) = (result, other.version());
+                break;
+            }
         }
         let new = new?;
         let shipped = Shipped {
@@ -137,7 +149,7 @@ impl Rebuilder {
             new,
         );
         pair.provenance = pair.provenance.with_builds(fix, &pair.old, &pair.new);
-        pair.provenance.tools.push(Tool { name: "javac".to_owned(), version: self.compiler.version() });
+        pair.provenance.tools.push(Tool { name: "javac".to_owned(), version });
         Ok(pair)
     }
 }

@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 use suture_advisory::recipe::{Releases, is_inner_path};
 use suture_classes::jar::{Jar, is_description};
 
-use super::{Coordinates, copy_dependencies, maven, write_project};
+use super::{Coordinates, copy_dependencies, copy_each, maven, write_project};
 use crate::changes::{Changes, Upstream, differing};
 use crate::cleanup::WorkDirectory;
 use crate::error::BuildError;
 use crate::package::watched;
 
+const SOURCES: &str = "sources";
 const EFFECTIVE_POM: &str = "org.apache.maven.plugins:maven-help-plugin:3.5.2:effective-pom";
 
 /// Fetches the releases of an artifact.
@@ -25,6 +26,11 @@ pub struct Sources {
     resolved: BTreeMap<String, Result<String, String>>,
     /// Its POM with all that it inherits. It is empty if Maven can't tell.
     pom: OnceCell<String>,
+}
+
+/// The range from a release to the end of its line.
+fn since(release: &str) -> String {
+    format!("[{release},{}.999999]", release.split('.').take(2).collect::<Vec<_>>().join("."))
 }
 
 fn failed() -> impl FnOnce(std::io::Error) -> BuildError {
@@ -52,10 +58,43 @@ impl Sources {
         })
     }
 
+    /// Fetches in one run of Maven what a comparison with these releases needs. Each part that fails is tried again later.
+    pub fn prefetch<'r>(&mut self, releases: impl Iterator<Item = &'r String>) -> Result<(), BuildError> {
+        let mut wanted = BTreeSet::from([self.running.version().to_owned()]);
+        for release in releases.filter(|release| self.running.in_version(release).is_ok()) {
+            wanted.extend([release.clone(), self.before(release), since(release)]);
+        }
+        let list = |wanted: &String| {
+            [self.running.1.as_deref(), Some(SOURCES)].map(|kind| self.element(wanted, kind)).concat()
+        };
+        let (lists, place): (Vec<_>, _) =
+            (wanted.iter().map(list).collect(), tempfile::tempdir().map_err(failed())?);
+        for (wanted, directory) in wanted.iter().zip(copy_each(&lists, place.path())?) {
+            if let Ok(version) = self.store(&directory)? {
+                let jar = self.running.in_version(&version)?.file();
+                // Otherwise `jar` fetches it.
+                let _ = fs::rename(directory.join(&jar), self.directory.path().join(jar));
+                self.resolved.extend([wanted, &version].map(|key| (key.clone(), Ok(version.clone()))));
+            }
+        }
+        Ok(())
+    }
+
+    /// The range from the running version up to a release.
+    fn before(&self, release: &str) -> String {
+        format!("[{},{release})", self.running.version())
+    }
+
+    /// The dependency on a version or a range of the artifact.
+    fn element(&self, wanted: &str, classifier: Option<&str>) -> String {
+        let [group, artifact, _] = &self.running.0;
+        Coordinates([group, artifact, wanted].map(str::to_owned), classifier.map(str::to_owned))
+            .element(false)
+    }
+
     /// The release before this one, if both are of one line. Otherwise it need not be an ancestor.
     pub fn previous(&mut self, release: &str) -> Result<Option<String>, BuildError> {
-        let range = format!("[{},{})", self.running.version(), self.running.in_version(release)?.version());
-        let found = self.unpack(&range)?;
+        let found = self.unpack(&self.before(self.running.in_version(release)?.version()))?;
         let numbers = |version: &str| version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
         let [before, after]: [Vec<u64>; 2] = [&found, release].map(numbers);
         // A pre-release may have the fix already.
@@ -65,8 +104,7 @@ impl Sources {
 
     /// The last release of the same line.
     pub fn newest(&mut self, release: &str) -> Result<String, BuildError> {
-        let line: Vec<_> = release.split('.').take(2).collect();
-        self.unpack(&format!("[{},{}.999999]", self.running.in_version(release)?.version(), line.join(".")))
+        self.unpack(&since(self.running.in_version(release)?.version()))
     }
 
     /// The published jar of a release, or of the running version.
@@ -91,12 +129,16 @@ impl Sources {
     }
 
     fn download(&self, wanted: &str) -> Result<Result<String, String>, BuildError> {
-        let (into, [group, artifact, _]) = (tempfile::tempdir().map_err(failed())?, &self.running.0);
-        let dependency =
-            Coordinates([group, artifact, wanted].map(str::to_owned), Some("sources".to_owned()));
-        if let Err(said) = copy_dependencies(&dependency.element(false), into.path())? {
-            return Ok(Err(said));
+        let into = tempfile::tempdir().map_err(failed())?;
+        match copy_dependencies(&self.element(wanted, Some(SOURCES)), into.path())? {
+            Ok(()) => self.store(into.path()),
+            Err(said) => Ok(Err(said)),
         }
+    }
+
+    /// Unpacks the sources jar in a directory, and returns its version.
+    fn store(&self, directory: &Path) -> Result<Result<String, String>, BuildError> {
+        let artifact = &self.running.0[1];
         let version = |file: &PathBuf| {
             Some(
                 file.to_str()?
@@ -105,12 +147,15 @@ impl Sources {
                     .to_owned(),
             )
         };
-        let Some(version) = files(into.path()).iter().filter_map(version).find(|found| is_inner_path(found))
+        let Some(version) = files(directory).iter().filter_map(version).find(|found| is_inner_path(found))
         else {
             return Ok(Err("it has no sources jar".to_owned()));
         };
+        if matches!(self.resolved.get(&version), Some(Ok(_))) {
+            return Ok(Ok(version));
+        }
         let content =
-            fs::read(into.path().join(format!("{artifact}-{version}-sources.jar"))).map_err(failed())?;
+            fs::read(directory.join(format!("{artifact}-{version}-sources.jar"))).map_err(failed())?;
         let damaged = |error| failed()(std::io::Error::other(error));
         let jar = Jar::open(content.as_slice(), content.len() as u64).map_err(damaged)?;
         for name in jar.names().filter(|name| is_inner_path(name) && !is_description(name)) {
@@ -164,7 +209,7 @@ impl Sources {
         let place = tempfile::tempdir().map_err(failed())?;
         let arguments =
             [EFFECTIVE_POM, "-Doutput=effective.xml", &format!("-Dartifact={}", self.running.0.join(":"))];
-        write_project("", place.path())?;
+        write_project("fix", "", place.path())?;
         let answered = watched(&mut |_| (), |watch, _| maven(watch, &arguments, place.path()))?;
         let text = answered.ok().and_then(|()| fs::read_to_string(place.path().join("effective.xml")).ok());
         Ok(self.pom.get_or_init(|| text.unwrap_or_default()))

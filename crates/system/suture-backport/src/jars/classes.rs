@@ -1,0 +1,100 @@
+//! Finds the classes that have a vulnerability: those that its fix changes, whether or not that can be ported.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use suture_advisory::incoming::words::is_class_name;
+use suture_builder::changes::Changes;
+use suture_builder::maven::sources::Sources;
+use suture_classes::graft::changed_sources;
+use suture_classes::jar::Jar;
+
+use super::reference::Reference;
+
+/// Top-level classes, such as `org/example/Gate`.
+type Names = BTreeSet<String>;
+
+/// Those of the fix's own `changes`, or else of its release, or else of all releases since the running one.
+/// There are none if the fix may be outside the classes. `words` are those of its advisory.
+pub(super) fn of_fix(
+    changes: &Changes,
+    words: &BTreeSet<String>,
+    reference: &Reference,
+    sources: &Sources,
+) -> Names {
+    let since = |version| of_releases([version, Some(&reference.release)], reference, sources);
+    let of_release = || since(Some(reference.before.as_ref()?));
+    let narrowed = |changed| near(&named(words, reference), changed);
+    of_changes(changes, reference)
+        .or_else(|| of_release().or_else(|| since(None)).map(narrowed))
+        .unwrap_or_default()
+}
+
+/// The classes of the running version that an advisory names. An exception is only the symptom.
+pub(super) fn named<'r>(words: &BTreeSet<String>, reference: &'r Reference) -> BTreeSet<&'r str> {
+    reference.running.classes_called(&|name| {
+        words.contains(name)
+            && is_class_name(name)
+            && !["Exception", "Error"].iter().any(|end| name.ends_with(end))
+    })
+}
+
+/// If the releases change a class that the advisory names, only their changes in the packages of the `named` ones count.
+fn near(named: &BTreeSet<&str>, mut changed: Names) -> Names {
+    let package = |class: &str| class.rsplit_once('/').unwrap_or_default().0.to_owned();
+    if named.iter().any(|class| changed.contains(*class)) {
+        changed.retain(|class| named.iter().any(|own| package(own) == package(class)));
+        changed.extend(named.iter().map(|class| (*class).to_owned()));
+    }
+    changed
+}
+
+/// Messages have no effect without the code that reads them.
+fn is_message(file: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    name.ends_with(".properties") && ["strings", "messages"].iter().any(|word| name.contains(word))
+}
+
+/// The path of a Java file in its jar.
+fn inner_path(file: &Path, content: &[u8]) -> Option<String> {
+    let (name, text) = (file.file_name()?.to_str()?, String::from_utf8_lossy(content));
+    let package = text.lines().find_map(|line| line.trim().strip_prefix("package ")?.split_once(';'));
+    let directory = package.map(|(name, _)| name.trim().replace('.', "/") + "/").unwrap_or_default();
+    name.strip_suffix(".java").map(|_| directory + name)
+}
+
+/// A class of a sibling jar counts too.
+fn of_changes(changes: &Changes, Reference { running, fixed, .. }: &Reference) -> Option<Names> {
+    let (mut own, mut siblings) = (Names::new(), Names::new());
+    for (file, [old, _]) in changes.iter().filter(|(file, _)| !is_message(file)) {
+        let Some(old) = old else { continue };
+        let file = inner_path(file, old)?;
+        let classes = running.classes_of(&file);
+        // The running version may have that code in another class.
+        if classes.is_empty() && !fixed.classes_of(&file).is_empty()
+            || running.has_other_constant(&file, fixed)
+        {
+            return None;
+        }
+        siblings.extend(classes.is_empty().then(|| file.trim_end_matches(".java").to_owned()));
+        own.extend(classes.into_iter().map(str::to_owned));
+    }
+    (!own.is_empty()).then(|| &own | &siblings)
+}
+
+/// `None` among the versions is the running one.
+fn of_releases(versions: [Option<&String>; 2], reference: &Reference, sources: &Sources) -> Option<Names> {
+    let [old, new] = versions.map(|version| sources.jar(version.map(String::as_str)).ok());
+    let (old, new) = (old?, new?);
+    let [old, new] = [&old, &new].map(|jar| Jar::open(jar.as_slice(), jar.len() as u64).ok());
+    let (old, new, mut all) = (old?, new?, Names::new());
+    for file in changed_sources([&old, &new]).into_iter().filter(|file| !is_message(file.as_ref())) {
+        let classes = reference.running.classes_of(&file);
+        let is_new = old.summary(&format!("{}.class", file.strip_suffix(".java")?)).is_none();
+        if classes.is_empty() && !is_new {
+            return None;
+        }
+        all.extend(classes.into_iter().map(str::to_owned));
+    }
+    (!all.is_empty()).then_some(all)
+}

@@ -1,0 +1,185 @@
+//! Finds the changes of a jar's source that may contain a fix: from its recipe, its commits and its release.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use suture_advisory::incoming::{FixLink, FixLocation};
+use suture_advisory::recipe::{Releases, Take};
+use suture_builder::changes::{Changes, Content, TestFile, Upstream as _, differing};
+use suture_builder::maven::junit;
+use suture_builder::maven::sources::Sources;
+use suture_builder::{BuildError, Origins, PortError, Release, patch};
+use suture_classes::graft::changed_sources;
+use suture_classes::jar::Jar;
+
+use super::classes;
+use super::reference::{Published, Reference};
+use crate::commits::Repositories;
+use crate::judge::{Role, Test};
+use crate::port::{Backport, Port, take_of};
+use crate::text::Merges;
+
+/// Why a source gave no candidate.
+#[derive(Clone)]
+pub(super) struct Missing {
+    pub(super) why: String,
+    pub(super) may_be_transient: bool,
+}
+
+/// What is known about one fix before any build.
+pub(super) struct Fix {
+    pub(super) reference: Result<Reference, Missing>,
+    /// The change of its recipe or its commits, for the running version.
+    pub(super) picked: Changes,
+    /// The same as upstream has it, even if it can't be ported.
+    pub(super) known: Changes,
+    pub(super) tests: Vec<Test>,
+    pub(super) missing: Vec<Missing>,
+    pub(super) draft: Option<Take>,
+    pub(super) is_misplaced: bool,
+}
+
+/// What the fixes of one jar share.
+#[derive(Default)]
+pub(super) struct Finder {
+    pub(super) suites: Vec<TestFile>,
+    pub(super) published: Published,
+    git: Repositories,
+    /// The port of all that each release changes, and a reference to that.
+    releases: BTreeMap<String, (Result<Changes, Missing>, Option<Take>)>,
+}
+
+impl Finder {
+    /// Also returns the candidates, the best first.
+    pub(super) fn find(
+        &mut self,
+        location: &FixLocation,
+        sources: &mut Sources,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<(Fix, Vec<Changes>), BuildError> {
+        let reference = tolerated(Reference::new(sources, &mut self.published, location))?;
+        let (picked, known, tests, missing, draft, is_misplaced) = Default::default();
+        let mut fix = Fix { reference, picked, known, tests, missing, draft, is_misplaced };
+        let port = match (&location.recipe, &location.release) {
+            (Some(recipe), _) => Some(Port::new(sources)?.of_recipe(recipe, &mut self.git)),
+            (None, Some(release)) => self.of_commits(&mut fix, location, release, sources)?,
+            _ => None,
+        };
+        fix.is_misplaced = matches!(port, Some(Err(BuildError::Port(PortError::Misplaced { .. }))));
+        let mut results = Vec::new();
+        if let Some(port) = port.map(tolerated).transpose()? {
+            fix.tests =
+                port.iter().flat_map(|port| &port.tests).flat_map(|file| self.add_suite(file)).collect();
+            results.push(port.map(|port| port.changes));
+            fix.picked = results[0].clone().unwrap_or_default();
+        }
+        if location.recipe.is_some() {
+            fix.known = fix.picked.clone();
+        } else {
+            if let Some(release) = location.release.as_ref().filter(|_| !fix.is_misplaced) {
+                if !self.releases.contains_key(release) {
+                    on_step(&format!("comparing the sources of {release}"));
+                    let mut draft = None;
+                    let port = tolerated(backport(sources, release, &mut draft))?;
+                    self.releases.insert(release.clone(), (port, draft));
+                }
+                let (port, draft) = self.releases[release].clone();
+                results.insert(0, port);
+                fix.draft = fix.draft.or(draft);
+            }
+            let ports = fix.reference.iter().cycle().zip(results.iter().flatten());
+            let larger: Vec<_> = ports.map(|(reference, port)| Ok(reference.completed(port))).collect();
+            results.extend(larger);
+            let ports = results.iter_mut().flatten().chain([&mut fix.picked]);
+            for (reference, port) in fix.reference.iter().cycle().zip(ports) {
+                *port = reference.with_new_files(std::mem::take(port));
+            }
+        }
+        let errors = results.iter().filter_map(|result| result.as_ref().err());
+        fix.missing = errors.chain(fix.reference.as_ref().err()).cloned().collect();
+        Ok((fix, results.into_iter().flatten().filter(|changes| !changes.is_empty()).collect()))
+    }
+
+    fn add_suite(&mut self, file: &TestFile) -> Vec<Test> {
+        let ((package, names), suite) = (junit::changed_tests(file).unwrap_or_default(), self.suites.len());
+        self.suites.push(file.clone());
+        names
+            .into_iter()
+            .map(|name| Test { suite, package: package.clone(), name, role: Role::Fix })
+            .collect()
+    }
+
+    /// The port of the commits that an advisory links to, or that have its ids or its words.
+    fn of_commits(
+        &mut self,
+        fix: &mut Fix,
+        location: &FixLocation,
+        release: &str,
+        sources: &mut Sources,
+    ) -> Result<Option<Result<Backport, BuildError>>, BuildError> {
+        let mut links = location.commits.clone();
+        let repository = links.is_empty().then(|| sources.repository()).transpose()?.flatten();
+        links.extend(repository.iter().flat_map(|own| self.git.naming(own, &location.names, release)));
+        fix.known = self.git.changes(&links, release).unwrap_or_default();
+        if let (Some(repository), Ok(reference @ Reference { before: Some(before), .. }), []) =
+            (&repository, &fix.reference, &links[..])
+        {
+            let named = classes::named(&location.words, reference);
+            let named = named.iter().filter_map(|class| class.rsplit('/').next()).collect();
+            let (found, is_sure) =
+                self.git.describing(repository, (&location.words, &named), [before, release]);
+            fix.draft = found.first().map(|own| Take {
+                releases: None,
+                commit: Some(own.clone()),
+                files: Vec::new(),
+            });
+            links.extend(found.into_iter().filter(|_| is_sure).map(FixLink::Commit));
+        }
+        if links.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Port::merging(sources, merge_or_take)?.of_commits(&links, release, &mut self.git)))
+    }
+}
+
+/// Where a commit conflicts, its own version of the file is taken, with the few earlier changes that it needs.
+fn merge_or_take(file: &Path, sides: [&Content; 3]) -> Result<Option<Content>, BuildError> {
+    const EARLIER_HUNKS_MAX: usize = 30;
+    let merged = Merges::default().merge_file(file, sides)?;
+    let ([Some(ours), Some(old), new], None) = (sides, &merged) else { return Ok(merged) };
+    Ok((patch::hunks([ours, old])?.len() <= EARLIER_HUNKS_MAX).then(|| new.clone()))
+}
+
+/// Only an interruption concerns all fixes.
+pub(super) fn tolerated<T>(result: Result<T, BuildError>) -> Result<Result<T, Missing>, BuildError> {
+    match result {
+        Err(error @ BuildError::Interrupted { .. }) => Err(error),
+        result => Ok(result
+            .map_err(|error| Missing { why: error.to_string(), may_be_transient: error.may_be_transient() })),
+    }
+}
+
+/// All that one release has changed, if its sources show all of that.
+fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> Result<Changes, BuildError> {
+    let Some(releases) = sources.previous(release)?.and_then(|before| Releases::new(&before, release)) else {
+        return Ok(Changes::new());
+    };
+    *draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
+    let changes = Port::new(sources)?.of_releases(&releases)?.changes;
+    let jars = [sources.jar(Some(&releases.from))?, sources.jar(Some(release))?];
+    let [old, new] = jars.each_ref().map(|jar| {
+        Jar::open(jar.as_slice(), jar.len() as u64)
+            .map_err(|error| sources.running.missing(release, error.to_string()))
+    });
+    let trees = [sources.tree(Some(&releases.from))?, sources.tree(Some(release))?];
+    let is_hidden = |file: &String| {
+        !suture_advisory::recipe::is_inner_path(file) || differing(&trees, [file.into()]).is_empty()
+    };
+    let hidden = changed_sources([&old?, &new?]).into_iter().find(is_hidden);
+    let before = Release::Maven(sources.running.in_version(&releases.from)?, None);
+    let raised = || before.fetch(release, Origins::default(), &mut |_| ())?.raised_dependencies();
+    match hidden.map_or_else(raised, |file| Ok(vec![file]))?.pop() {
+        Some(file) => Err(PortError::Outside { file }.into()),
+        None => Ok(changes),
+    }
+}
