@@ -3,8 +3,8 @@
 use serde_json::Value;
 use suture_agent::GroupMetrics;
 use suture_signals::groups::{
-    JavaSettings, MEMBERS_MAX, cometbft, corosync, etcd, kraft, metrics, nats, redis_cluster, redis_sentinel,
-    zookeeper,
+    JavaSettings, MEMBERS_MAX, cassandra, cometbft, corosync, etcd, kraft, metrics, nats, redis_cluster,
+    redis_sentinel, zookeeper,
 };
 use suture_signals::resp::Reply;
 
@@ -17,6 +17,8 @@ pub fn texts(mut bytes: &[u8]) {
     let mut parts = text.split("\n%\n");
     let [first, second, third] = [(); 3].map(|()| parts.next().unwrap_or_default());
     let settings = JavaSettings::parse(first.as_bytes());
+    let _ = cassandra::Settings::parse(bytes);
+    let ring = cassandra::membership(bytes, std::io::sink(), Some(["user", "password"]));
     let quorum =
         kraft::description(bytes.rsplit(|byte| *byte == b'%').next().unwrap_or_default()).ok().flatten();
     let json = |text| serde_json::from_str::<Value>(text).ok();
@@ -30,6 +32,7 @@ pub fn texts(mut bytes: &[u8]) {
         commits: vec![three.clone()],
     };
     let groups = [
+        ring,
         cometbft::membership(&chain, std::time::Duration::MAX, jiff::Timestamp::MAX),
         nats::membership(&nats::Pages { server: one, jetstream: two, routes: three, is_healthy: true }),
         kraft::membership(&settings, quorum.as_ref()),

@@ -39,9 +39,9 @@ pub use machine::Agent;
 pub use messages::{Child, Effect, End, Goal, Input, Order, Outcome, Refusal, Report};
 pub use saved_state::{Memory, MemoryError};
 pub use settings::{
-    CheckpointMethod, CheckpointSettings, EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver,
-    Identity, InstanceRule, KubernetesSettings, PatchRule, RedisLogin, SETTINGS_BYTES_MAX, ServerOptions,
-    ServerSettings, Settings, SettingsError, Source, UpdateSettings, Wanted, Website,
+    CheckpointMethod, CheckpointSettings, GroupMetrics, GroupPreset, GroupSettings, HandOver, Identity,
+    InstanceRule, KubernetesSettings, PatchRule, RedisLogin, SETTINGS_BYTES_MAX, ServerOptions,
+    ServerSettings, Settings, SettingsError, Source, UpdateSettings, UserLogin, Wanted, Website,
 };
 pub use signals::{Metric, SignalSettings, SignalSource};
 pub use signers::{SignedPoint, Signers};

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use self::fleet::{CheckpointMethod, CheckpointSettings, ServerOptions, ServerSettings};
-pub use self::group::{EtcdLogin, GroupMetrics, GroupPreset, GroupSettings, HandOver, RedisLogin, Website};
+pub use self::group::{GroupMetrics, GroupPreset, GroupSettings, HandOver, RedisLogin, UserLogin, Website};
 pub use self::identity::Identity;
 pub use self::instance::{InstanceRule, KubernetesSettings};
 pub use self::update::UpdateSettings;

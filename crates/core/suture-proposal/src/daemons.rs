@@ -5,6 +5,7 @@
 use core::net::SocketAddr;
 use std::collections::BTreeSet;
 
+use percent_encoding::percent_decode_str;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::software::Service;
 use toml::{Table, Value};
@@ -17,6 +18,9 @@ pub(crate) const PROBE: &str = "_port";
 const UNPROBED: [&str; 5] = ["sshd", "mariadbd", "mysqld", "exim4", "master"];
 /// The default ports of etcd's clients, NATS's monitoring and CometBFT's RPC.
 const USUAL_PORTS: [u16; 3] = [2379, 8222, 26657];
+const CASSANDRA: &str = "cassandra.service.CassandraDaemon";
+/// The most directories of a class path in which settings are looked for.
+const DIRECTORIES_MAX: usize = 8;
 
 /// The processes of a machine that have one name.
 #[derive(Debug, Clone, Default)]
@@ -61,30 +65,76 @@ fn at_each(addresses: &[SocketAddr], name: &str, preset: &str, (key, path): (&st
 }
 
 impl Process {
-    /// A server in Java is known by its main class, which the path of its settings follows.
+    /// The arguments after a main class of Java.
+    fn after(&self, class: &str) -> Option<&[String]> {
+        let is_class = |word: &String| {
+            word.strip_suffix(class).is_some_and(|package| {
+                package.is_empty() || package.ends_with('.') && !package.starts_with('-')
+            })
+        };
+        Some(&self.arguments[self.arguments.iter().position(is_class)? + 1..])
+    }
+
+    /// The value of a system property of Java.
+    fn property(&self, name: &str) -> Option<&str> {
+        self.arguments
+            .iter()
+            .rev()
+            .find_map(|word| word.strip_prefix("-D")?.strip_prefix(name)?.strip_prefix('='))
+    }
+
+    fn table_with_file(&self, preset: &str, file: &str) -> Table {
+        let file = if file.starts_with('/') {
+            file.to_owned()
+        } else {
+            format!("{}/{file}", self.directory.trim_end_matches('/'))
+        };
+        table([("name", preset), ("preset", preset), ("file", &file)])
+    }
+
+    /// Where a node of Cassandra takes clients, unless only its settings name the port.
+    fn cassandra_address(&self) -> Option<&SocketAddr> {
+        let port = self.property("cassandra.native_transport_port").unwrap_or("9042");
+        self.addresses.iter().find(|address| port.parse() == Ok(address.port()))
+    }
+
+    /// Cassandra takes its settings from a URL, or from a directory of its class path.
+    fn cassandra_group(&self) -> Guess {
+        let named = self.property("cassandra.config").unwrap_or("cassandra.yaml");
+        let files = if let Some(path) = named.strip_prefix("file:") {
+            let path = path.strip_prefix("//localhost").or(path.strip_prefix("//")).unwrap_or(path);
+            vec![percent_decode_str(path).decode_utf8_lossy().into_owned()]
+        } else {
+            let is_option =
+                |pair: &&[String]| ["-cp", "-classpath", "--class-path"].contains(&pair[0].as_str());
+            let class_path = self.arguments.windows(2).rfind(is_option).filter(|_| !named.contains(':'));
+            let is_directory = |entry: &&str| !entry.ends_with('*') && entry.strip_suffix(".jar").is_none();
+            let directories = class_path.into_iter().flat_map(|pair| pair[1].split(':')).filter(is_directory);
+            let within =
+                |directory: &str| format!("{}/{named}", if directory.is_empty() { "." } else { directory });
+            directories.take(DIRECTORIES_MAX).map(within).collect()
+        };
+        let guess = |file: &String| {
+            let mut own = self.table_with_file("cassandra", file);
+            own.extend(
+                self.cassandra_address().map(|address| ("address".to_owned(), address.to_string().into())),
+            );
+            own
+        };
+        Guess::Tables(files.iter().map(guess).collect())
+    }
+
+    /// A server in Java is known by its main class, which the path of its settings usually follows.
     fn java_group(&self) -> Guess {
-        let after = |class: &str| {
-            let is_class = |word: &String| {
-                word.strip_suffix(class).is_some_and(|package| {
-                    package.is_empty() || package.ends_with('.') && !package.starts_with('-')
-                })
-            };
-            Some(&self.arguments[self.arguments.iter().position(is_class)? + 1..])
-        };
-        let by_file = |preset, file: &str| {
-            let file = if file.starts_with('/') {
-                file.to_owned()
-            } else {
-                format!("{}/{file}", self.directory.trim_end_matches('/'))
-            };
-            Guess::Tables(vec![table([("name", preset), ("preset", preset), ("file", &file)])])
-        };
+        let after = |class| self.after(class);
+        let by_file = |preset, file| Guess::Tables(vec![self.table_with_file(preset, file)]);
         match (after("QuorumPeerMain"), after("kafka.Kafka")) {
             // A port and a directory take the place of the settings.
             (Some([port, _, ..]), _) if port.parse::<u16>().is_ok() => Guess::Standalone,
             (Some([file, ..]), _) => by_file("zookeeper", file),
             (_, Some([file, ..])) => by_file("kraft", file),
             (None, None) if after("ZooKeeperServerMain").is_some() => Guess::Standalone,
+            (None, None) if after(CASSANDRA).is_some() => self.cassandra_group(),
             (None, None) => Guess::NoPreset,
             _ => Guess::Tables(Vec::new()),
         }
@@ -98,7 +148,18 @@ fn table<const N: usize>(keys: [(&str, &str); N]) -> Table {
 impl Daemon {
     /// The address whose check shows that it is up.
     pub fn probed(&self) -> Option<String> {
-        self.addresses.first().filter(|_| !UNPROBED.contains(&self.name.as_str())).map(ToString::to_string)
+        // Cassandra logs an error for each connection to its storage port that says nothing.
+        let nodes: Vec<_> = self.processes.iter().filter(|own| own.after(CASSANDRA).is_some()).collect();
+        let is_quiet = |address: &&SocketAddr| {
+            nodes
+                .iter()
+                .all(|node| !node.addresses.contains(address) || node.cassandra_address() == Some(address))
+        };
+        self.addresses
+            .iter()
+            .find(is_quiet)
+            .filter(|_| !UNPROBED.contains(&self.name.as_str()))
+            .map(ToString::to_string)
     }
 
     /// Lists of `[[signal]]`.

@@ -1,5 +1,6 @@
 //! Asks a member of a consensus group about its group, and has it hand over the lead.
 
+pub mod cassandra;
 pub mod cometbft;
 pub mod corosync;
 pub mod etcd;
@@ -36,7 +37,7 @@ type Own = BTreeSet<String>;
 pub fn check(group: &GroupSettings) -> Result<(), Error> {
     let checked = match &group.preset {
         None | Some(GroupPreset::Corosync(_) | GroupPreset::Kraft(_)) => Ok(()),
-        Some(GroupPreset::ZooKeeper(_, address)) => {
+        Some(GroupPreset::ZooKeeper(_, address) | GroupPreset::Cassandra(_, address, _)) => {
             address.iter().try_for_each(|own| probes::host_and_port(own).map(drop))
         }
         Some(GroupPreset::Etcd(site, _) | GroupPreset::CometBft(site) | GroupPreset::Nats(site)) => {
@@ -77,6 +78,7 @@ pub fn identity(group: &GroupSettings) -> Result<String, String> {
         Some(GroupPreset::Nats(site)) => nats::identity(site, timeout)?,
         Some(GroupPreset::ZooKeeper(file, _)) => Some(zookeeper::identity(file)?),
         Some(GroupPreset::Kraft(file)) => kraft::identity(file)?,
+        Some(GroupPreset::Cassandra(file, ..)) => Some(cassandra::identity(file)?),
         Some(GroupPreset::Corosync(enter)) => Some(corosync::identity(enter, timeout)?),
         Some(GroupPreset::RedisCluster(_)) => lowest_id()?,
         Some(GroupPreset::RedisSentinel { master, .. }) => lowest_id()?.map(|id| format!("{master} {id}")),
@@ -94,6 +96,9 @@ pub fn discover(group: &GroupSettings) -> Result<Membership, String> {
         GroupPreset::Nats(site) => nats::discover(site, timeout),
         GroupPreset::ZooKeeper(file, address) => zookeeper::discover(file, address.as_deref(), timeout),
         GroupPreset::Kraft(file) => kraft::discover(file, timeout),
+        GroupPreset::Cassandra(file, address, login) => {
+            cassandra::discover(file, address.as_deref(), login.as_ref(), timeout)
+        }
         GroupPreset::Corosync(enter) => corosync::discover(enter, timeout),
         GroupPreset::RedisCluster(login) => {
             redis_cluster::discover(login, timeout, group.round_timeout.is_none())
@@ -133,7 +138,10 @@ pub fn voting_state(group: &GroupSettings) -> Result<Vec<PathBuf>, String> {
     let timeout = group.timeout;
     let found = match (&group.voting_state, &group.preset) {
         (Some(named), _) => return Ok(named.clone()),
-        (None, None | Some(GroupPreset::Metrics(..) | GroupPreset::CometBft(_))) => Ok(Vec::new()),
+        (
+            None,
+            None | Some(GroupPreset::Metrics(..) | GroupPreset::CometBft(_) | GroupPreset::Cassandra(..)),
+        ) => Ok(Vec::new()),
         (None, Some(GroupPreset::Nats(site))) => nats::voting_state(site, timeout),
         (None, Some(GroupPreset::ZooKeeper(file, _))) => zookeeper::voting_state(file),
         (None, Some(GroupPreset::Kraft(file))) => kraft::voting_state(file),

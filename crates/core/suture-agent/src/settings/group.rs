@@ -40,7 +40,7 @@ pub struct GroupSettings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupPreset {
     /// The client URL of an etcd member, and the login for it.
-    Etcd(Website, Option<EtcdLogin>),
+    Etcd(Website, Option<UserLogin>),
     /// Corosync, with the command that runs its tools in its namespaces.
     Corosync(Vec<String>),
     /// A master or replica of a Redis cluster.
@@ -62,6 +62,8 @@ pub enum GroupPreset {
     ZooKeeper(PathBuf, Option<String>),
     /// The properties of a Kafka server in `KRaft` mode.
     Kraft(PathBuf),
+    /// The `cassandra.yaml` of a node, its client address if that file doesn't lead to it, and the login for it.
+    Cassandra(PathBuf, Option<String>, Option<UserLogin>),
     /// A page of metrics.
     Metrics(Website, Quorum, Box<GroupMetrics>),
 }
@@ -77,9 +79,9 @@ pub struct Website {
     pub identity: Option<[PathBuf; 2]>,
 }
 
-/// A user of etcd.
+/// A user of etcd or Cassandra.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EtcdLogin {
+pub struct UserLogin {
     /// Its name.
     pub user: String,
     /// The file with its password.
@@ -176,6 +178,7 @@ enum Preset {
     Nats,
     Zookeeper,
     Kraft,
+    Cassandra,
     Malachite,
     Prometheus,
 }
@@ -264,7 +267,7 @@ impl GroupTable {
 
     fn preset(&mut self, preset: Preset) -> Result<GroupPreset, &'static str> {
         Ok(match preset {
-            Preset::Etcd => GroupPreset::Etcd(self.website()?, self.etcd_login()?),
+            Preset::Etcd => GroupPreset::Etcd(self.website()?, self.optional_login()?),
             Preset::Corosync => GroupPreset::Corosync(self.enter.take().unwrap_or_default()),
             Preset::RedisCluster => GroupPreset::RedisCluster(self.login()?),
             Preset::RedisSentinel => GroupPreset::RedisSentinel {
@@ -276,6 +279,9 @@ impl GroupTable {
             Preset::Nats => GroupPreset::Nats(self.website()?),
             Preset::Zookeeper => GroupPreset::ZooKeeper(self.file()?, self.address.take()),
             Preset::Kraft => GroupPreset::Kraft(self.file()?),
+            Preset::Cassandra => {
+                GroupPreset::Cassandra(self.file()?, self.address.take(), self.optional_login()?)
+            }
             Preset::Malachite => GroupPreset::Metrics(self.website()?, Quorum::Bft, Box::default()),
             Preset::Prometheus => GroupPreset::Metrics(
                 self.website()?,
@@ -305,9 +311,9 @@ impl GroupTable {
         })
     }
 
-    fn etcd_login(&mut self) -> Result<Option<EtcdLogin>, &'static str> {
+    fn optional_login(&mut self) -> Result<Option<UserLogin>, &'static str> {
         match (self.user.take(), self.password_file.take()) {
-            (Some(user), Some(password_file)) => Ok(Some(EtcdLogin { user, password_file })),
+            (Some(user), Some(password_file)) => Ok(Some(UserLogin { user, password_file })),
             (None, None) => Ok(None),
             _ => Err("give both `user` and `password_file`, or neither"),
         }

@@ -38,6 +38,7 @@ fn the_agent_reads_the_guess_for_each_usual_start() {
         ("java", "java|a.QuorumPeerMain|2181|/data", "Standalone"),
         ("java", "java|-Dmain=a.QuorumPeerMain|kafka.Kafka|/k|--override|a=b", "Kraft(\"/k\")"),
         ("java", "java|com.example.kafka.KafkaReader|/a.properties", "NoPreset"),
+        ("java", "java|-cp|/etc/cassandra|org.apache.cassandra.tools.NodeTool", "NoPreset"),
         ("nginx", "", "NoPreset"),
         ("a\"\n]", "", "NoPreset"),
     ] {
@@ -53,6 +54,38 @@ fn the_agent_reads_the_guess_for_each_usual_start() {
         let signals: Vec<_> = daemon.signals().into_iter().filter_map(|mut list| list.pop()).collect();
         let read = settings(&(written("signal", &signals) + &written("patch", &[rule("*", &[daemon])])));
         assert_eq!(read.patches[0].checks.len(), 1);
+    }
+}
+
+#[test]
+fn cassandra_is_found_by_its_settings_and_probed_only_at_its_client_port() {
+    let addresses =
+        ["10.0.0.1:7000", "10.0.0.1:9042", "10.0.0.1:9043"].map(|own| own.parse().unwrap()).to_vec();
+    for (options, files, port) in [
+        (
+            "-cp|/etc/cassandra:/lib/a.jar:lib/*:more",
+            "/etc/cassandra/cassandra.yaml /srv/more/cassandra.yaml",
+            Some(9042),
+        ),
+        ("-Dcassandra.config=own.yaml|-classpath|/etc:", "/etc/own.yaml /srv/./own.yaml", Some(9042)),
+        ("-Dcassandra.config=file:/a|-Dcassandra.config=file:///b%20c|-cp|/etc", "/b c", Some(9042)),
+        ("-Dcassandra.config=file:a|-Dcassandra.native_transport_port=9043", "/srv/a", Some(9043)),
+        ("-Dcassandra.config=file://localhost/a|-Dcassandra.native_transport_port=1", "/a", None),
+        ("-Dcassandra.config=https://example.org/a|-cp|/etc", "", Some(9042)),
+    ] {
+        let line = format!("java|{options}|org.apache.cassandra.service.CassandraDaemon");
+        let arguments = line.split('|').map(String::from).collect();
+        let processes = vec![Process { arguments, directory: "/srv".into(), addresses: addresses.clone() }];
+        let daemon =
+            Daemon { name: "java".into(), processes, addresses: addresses.clone(), ..Daemon::default() };
+        let Guess::Tables(tables) = daemon.group(&daemon.processes[0]) else { panic!("{line}") };
+        assert_eq!(settings(&written("group", &tables)).groups.len(), tables.len());
+        assert_eq!(tables.iter().filter_map(|own| own["file"].as_str()).collect::<Vec<_>>().join(" "), files);
+        let address = port.map(|port| format!("10.0.0.1:{port}"));
+        assert!(
+            tables.iter().all(|own| own.get("address").and_then(|own| own.as_str()) == address.as_deref())
+        );
+        assert_eq!(daemon.probed(), address);
     }
 }
 

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use suture_agent::{EtcdLogin, Website};
+use suture_agent::{UserLogin, Website};
 use suture_rollout::{Membership, Peer, Quorum};
 
 use super::Own;
@@ -87,7 +87,7 @@ fn members(list: &Value) -> impl Iterator<Item = &Value> {
 
 pub(super) fn discover(
     site: &Website,
-    login: Option<&EtcdLogin>,
+    login: Option<&UserLogin>,
     timeout: Duration,
 ) -> Result<Membership, String> {
     let etcd = Gateway::new(site, login, timeout)?;
@@ -200,7 +200,7 @@ fn variables(etcd: &Gateway<'_>) -> Result<Value, String> {
 /// Chooses the voter that has the most of the log. Raft makes it leader only when it has all.
 pub(super) fn hand_over(
     site: &Website,
-    login: Option<&EtcdLogin>,
+    login: Option<&UserLogin>,
     seen: &Membership,
     own: &Own,
     timeout: Duration,
@@ -239,7 +239,7 @@ pub(super) fn voting_state(site: &Website, timeout: Duration) -> Result<Vec<Path
 /// The cluster id. A learner answers only the second call, which needs a login where the first doesn't.
 pub(super) fn identity(
     site: &Website,
-    login: Option<&EtcdLogin>,
+    login: Option<&UserLogin>,
     timeout: Duration,
 ) -> Result<Option<String>, String> {
     const STATUS: &str = "v3/maintenance/status";

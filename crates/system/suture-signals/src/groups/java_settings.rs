@@ -19,6 +19,16 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, String> {
     Ok(content)
 }
 
+/// The address at which this machine reaches a server that listens on `host`.
+pub(super) fn own_address(host: &str, port: &str) -> String {
+    match host.trim_matches(['[', ']']) {
+        "" | "0.0.0.0" => format!("127.0.0.1:{port}"),
+        "::" => format!("[::1]:{port}"),
+        host if host.contains(':') => format!("[{host}]:{port}"),
+        host => format!("{host}:{port}"),
+    }
+}
+
 impl Settings {
     /// Reads the content of a file.
     pub fn parse(content: &[u8]) -> Self {

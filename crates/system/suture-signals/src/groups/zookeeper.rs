@@ -79,12 +79,7 @@ fn client_address(settings: &Settings, id: u64) -> Option<String> {
     let in_line = in_line.map(|own| own.rsplit_once(':').unwrap_or(("", own)));
     let (host, port) = in_line
         .or_else(|| Some((settings.get("clientPortAddress").unwrap_or(""), settings.get("clientPort")?)))?;
-    Some(match host.trim_matches(['[', ']']) {
-        "" | "0.0.0.0" => format!("127.0.0.1:{port}"),
-        "::" => format!("[::1]:{port}"),
-        host if host.contains(':') => format!("[{host}]:{port}"),
-        host => format!("{host}:{port}"),
-    })
+    Some(java_settings::own_address(host, port))
 }
 
 /// Reads the answers to `srvr` and `mntr`.

@@ -1,6 +1,7 @@
 //! Signals of real processes, files and servers.
 
 mod activation;
+mod cassandra;
 mod cometbft;
 mod corosync;
 mod endpoints;

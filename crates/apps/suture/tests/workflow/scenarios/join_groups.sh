@@ -64,6 +64,14 @@ PORT=7024 daemon zkjava QuorumPeerMain b1/zoo.cfg
 look zkjava
 json '.daemons[0] | .signals == [] and .check != null and (.groups | length) == 1'
 
+# A node of Cassandra that can't be asked is a member all the same.
+mkdir ring
+printf '%s\n' 'cluster_name: shop' 'client_encryption_options: {enabled: true}' > ring/cassandra.yaml
+PORT=9042 daemon ringjava -cp ring:lib/a.jar org.apache.cassandra.service.CassandraDaemon
+look ringjava
+json '.daemons[0] | .consensus and (.groups[0] | startswith("cassandra-"))'
+prints 'only clients with TLS'
+
 printf '%s\n' 'port 7030' 'bind 127.0.0.1' 'sentinel monitor main 127.0.0.1 7031 2' \
   "sentinel known-sentinel main 127.0.0.1 7032 $(printf '%040d' 1)" > sentinel.conf
 PORT=7030 start redis-server sentinel.conf --sentinel

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use suture_agent::{EtcdLogin, Website};
+use suture_agent::{UserLogin, Website};
 
 use crate::http::{self, Resource};
 use crate::{password, probes};
@@ -84,14 +84,14 @@ fn post(member: &Resource, path: &str, body: &Value, token: Option<&str>) -> Ans
 /// The member on this node.
 pub(super) struct Gateway<'a> {
     site: &'a Website,
-    login: Option<&'a EtcdLogin>,
+    login: Option<&'a UserLogin>,
     member: Resource,
 }
 
 impl<'a> Gateway<'a> {
     pub(super) fn new(
         site: &'a Website,
-        login: Option<&'a EtcdLogin>,
+        login: Option<&'a UserLogin>,
         timeout: Duration,
     ) -> Result<Self, String> {
         Ok(Self { site, login, member: Resource::of(site, timeout)? })
@@ -110,7 +110,7 @@ impl<'a> Gateway<'a> {
         logins().get(&self.key())?.1.clone().ok()
     }
 
-    fn log_in(&self, login: &EtcdLogin) -> Result<(), String> {
+    fn log_in(&self, login: &UserLogin) -> Result<(), String> {
         if let Some((at, Err(why))) = logins().get(&self.key())
             && at.elapsed() < LOGIN_PAUSE
         {
