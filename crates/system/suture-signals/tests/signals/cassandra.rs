@@ -240,7 +240,7 @@ fn deep_three_nodes_of_cassandra() {
     let options = format!(
         "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx384m -javaagent:{jars}/jamm-0.4.0.jar {} -cp .:{jars}/* \
          -Dcassandra-foreground=yes -Dcassandra.config=conf -Dcassandra.storagedir=. \
-         -Dcassandra.skip_wait_for_gossip_to_settle=0 -Dcassandra.ring_delay_ms=1000",
+         -Dcassandra.skip_wait_for_gossip_to_settle=0",
         opened.collect::<Vec<_>>().join(" ")
     );
     let (host, port) = ports();
