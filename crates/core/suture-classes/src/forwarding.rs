@@ -39,10 +39,17 @@ pub(crate) fn forwarded(versions: &Versions<'_>, findings: &mut Findings<'_>) ->
 }
 
 /// Lets those `foreign` classes become hosts that pass calls on. Their loaders must have the overriding classes.
-pub(crate) fn admit_foreign(forwarded: &Forwarded, foreign: &mut BTreeSet<String>, findings: &mut Findings<'_>) {
+pub(crate) fn admit_foreign(
+    forwarded: &Forwarded,
+    foreign: &mut BTreeSet<String>,
+    findings: &mut Findings<'_>,
+) {
     let hosts = forwarded.iter().filter(|([class, ..], _)| foreign.contains(class));
-    for ([class, name, _], overrider) in hosts.flat_map(|(method, all)| all.iter().map(move |own| (method, own))) {
-        let why = format!("overrides a method of {}, whose class loader doesn't have it", names::class(class));
+    for ([class, name, _], overrider) in
+        hosts.flat_map(|(method, all)| all.iter().map(move |own| (method, own)))
+    {
+        let why =
+            format!("overrides a method of {}, whose class loader doesn't have it", names::class(class));
         findings.refuse_if(vec![Fact::LacksClass(shown(overrider))], &names::member(overrider, name), &why);
     }
     foreign.retain(|name| forwarded.keys().all(|[class, ..]| class != name));

@@ -103,7 +103,10 @@ impl Search<'_> {
                 .filter(|_| before.is_none())
                 .try_for_each(|name| self.need_class(name, None))?;
             class.methods.iter().filter(|own| !is_kept(own)).try_for_each(|own| self.need_code(own, None))?;
-            let added = class.methods.iter().filter(|own| before.is_some_and(|old| old.method(&own.name, &own.descriptor).is_none()));
+            let added = class
+                .methods
+                .iter()
+                .filter(|own| before.is_some_and(|old| old.method(&own.name, &own.descriptor).is_none()));
             let overridden: Vec<_> = added.filter_map(|own| self.overridden(class, own)).collect();
             self.classes.extend(overridden);
         }

@@ -56,12 +56,19 @@ pub(crate) struct Repositories {
     histories: BTreeMap<(String, String), History>,
     released: BTreeMap<String, BTreeSet<String>>,
     commits: BTreeMap<String, Fetched>,
+    /// The commits of a project share most of their files, which are then downloaded once.
+    stores: BTreeMap<String, Git>,
 }
 
 impl Repositories {
     pub(crate) fn fetch(&mut self, commit: &Commit) -> Result<Fetched, PortError> {
         if !self.commits.contains_key(&commit.hash) {
-            let fetched = self.reach(&commit.repository, commit, || fetch(commit))?;
+            let (repository, store) = (&commit.repository, self.stores.remove(&commit.repository));
+            let (fetched, git) = self.reach(repository, commit, || {
+                let git = store.map_or_else(|| Git::new(repository), Ok)?;
+                Ok((fetch(&git, commit)?, git))
+            })?;
+            self.stores.insert(repository.clone(), git);
             self.commits.insert(commit.hash.clone(), fetched);
         }
         Ok(self.commits[&commit.hash].clone())
@@ -190,9 +197,17 @@ impl Repositories {
     }
 }
 
-fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
-    let git = Git::new(repository)?;
-    git.run(&["fetch", "--quiet", "--no-tags", "--depth=2", "--", repository, hash])?;
+fn fetch(git: &Git, Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
+    git.run(&[
+        "fetch",
+        "--quiet",
+        "--no-tags",
+        "--no-auto-gc",
+        "--depth=2",
+        "--",
+        repository,
+        &format!("{hash}:refs/fixes/{hash}"),
+    ])?;
     let listed = git.text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
     let (mut changes, mut bytes) = (Changes::new(), 0);
     let mut read = |blob: &str| {
@@ -217,7 +232,7 @@ fn fetch(Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
     let tests: BTreeSet<_> = changes.keys().filter_map(|file| java_tests(file)?.to_str()).collect();
     let archive = git.path().join("tests.zip");
     let output = format!("--output={}", archive.display());
-    let arguments = ["--literal-pathspecs", "archive", "--format=zip", &output, hash, "--"];
+    let arguments = ["--literal-pathspecs", "archive", "--format=zip", "-1", &output, hash, "--"];
     // Without the archive, only tests that need no helper compile.
     let is_archived = !tests.is_empty()
         && git.run(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok()

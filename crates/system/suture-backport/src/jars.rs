@@ -102,7 +102,9 @@ impl JarFixes {
 
     fn methods(&mut self, changes: &Changes) -> Result<Option<Rc<Methods>>, BuildError> {
         if !self.compiled.contains_key(changes) {
-            let methods = tolerated(self.jar(changes))?.ok().and_then(|jar| Methods::of(&jar));
+            let methods = tolerated(self.jar(changes))?
+                .ok()
+                .and_then(|jar| Methods::of(&jar, &mut self.published.outlines));
             self.compiled.insert(changes.clone(), methods.map(Rc::new));
         }
         Ok(self.compiled[changes].clone())
@@ -160,7 +162,8 @@ impl Ports for JarFixes {
         let fix = ModuleFix { diff: diff(&changes)?, ..ModuleFix::default() };
         match self.rebuilder.build(&changes, &fix.diff) {
             Ok(pair) => {
-                self.compiled.insert(changes, Methods::of(&pair.new).map(Rc::new));
+                self.compiled
+                    .insert(changes, Methods::of(&pair.new, &mut self.published.outlines).map(Rc::new));
                 Ok(Trial::Passed((pair, fix)))
             }
             Err(error) => Complaint::of_error(error).map(Trial::Failed),

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use suture_advisory::incoming::{FixLocation, mentions};
-use suture_classes::reach::{Ids, Methods};
+use suture_classes::reach::{Ids, Methods, Outlines};
 
 use crate::judge::Doubt;
 use suture_builder::BuildError;
@@ -16,17 +16,23 @@ use suture_builder::maven::sources::Sources;
 
 /// The methods of each release, and of the running version.
 #[derive(Default)]
-pub(super) struct Published(BTreeMap<Option<String>, Rc<Methods>>);
+pub(super) struct Published {
+    versions: BTreeMap<Option<String>, Rc<Methods>>,
+    pub(super) outlines: Outlines,
+}
 
 impl Published {
     fn get(&mut self, sources: &Sources, version: Option<&str>) -> Result<Rc<Methods>, BuildError> {
         let key = version.map(str::to_owned);
-        if !self.0.contains_key(&key) {
+        if !self.versions.contains_key(&key) {
             let unreadable =
                 || BuildError::doing("reading a published jar")(std::io::ErrorKind::InvalidData.into());
-            self.0.insert(key.clone(), Rc::new(Methods::of(&sources.jar(version)?).ok_or_else(unreadable)?));
+            self.versions.insert(
+                key.clone(),
+                Rc::new(Methods::of(&sources.jar(version)?, &mut self.outlines).ok_or_else(unreadable)?),
+            );
         }
-        Ok(Rc::clone(&self.0[&key]))
+        Ok(Rc::clone(&self.versions[&key]))
     }
 }
 
