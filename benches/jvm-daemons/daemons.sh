@@ -1,5 +1,5 @@
 # Sets up the JVM daemons of benches/releases in the current directory, from Maven Central.
-# Each function sets $version and the command $start, and $client if load.py speaks the daemon's protocol.
+# Each function sets $version and the command $start, and $client if load.py and probe.py know the daemon.
 # shellcheck shell=bash disable=SC2034,SC2154
 jvm_daemons=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 
@@ -58,13 +58,24 @@ cassandra_release() {
 
 # Usage: spring_release extracted|jar
 spring_release() {
-  version=3.4.0 client=spring
+  version=3.4.0 client=spring libraries=extracted/lib
   local java jar=$PWD/source/target/shop.jar
   java=$(jdks | sed -n '$s/^[0-9]* //p')
   cp -r "$jvm_daemons/spring" source
   mvn -q -B -f source package > build.log 2>&1
-  if [ "$1" = extracted ]; then "$java" -Djarmode=tools -jar "$jar" extract --destination . --force >> build.log 2>&1; else cp "$jar" .; fi
-  start=("$java" -Xmx512m -XX:-UsePerfData -jar "$PWD/shop.jar" "--server.address=$address" "--server.port=$port")
+  "$java" -Djarmode=tools -jar "$jar" extract --destination extracted >> build.log 2>&1
+  [ "$1" = jar ] || jar=$PWD/extracted/shop.jar
+  start=("$java" -Xmx512m -XX:-UsePerfData -jar "$jar" "--server.address=$address" "--server.port=$port")
+}
+
+# Compiles the probes whose libraries the daemon has, and adds the agent that runs them to $start.
+add_probes() {
+  local recipes=$jvm_daemons/../../recipes/maven
+  java -XX:TieredStopAtLevel=1 "$jvm_daemons/CompileProbes.java" "$(printf '%s:' "$libraries"/*.jar)" "$recipes:$jvm_daemons/probes" \
+    {"$recipes","$jvm_daemons"}/probes/{CVE,GHSA}-*.java 2> checks.log
+  javac -d agent "$jvm_daemons/ProbeAgent.java"
+  jar --create --file agent.jar --manifest <(echo 'Premain-Class: ProbeAgent') -C agent .
+  start=("${start[0]}" "-javaagent:$PWD/agent.jar=$((port + 2))" "${start[@]:1}")
 }
 
 # Returns when the daemon is warm. The load goes on.

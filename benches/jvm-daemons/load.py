@@ -11,29 +11,14 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 
-from web import Http1, Http2, receive
+from clients import Cql, Http1, Http2, receive, sized
 
 # A client yields whether each request succeeded, and None after each round.
 Client = Iterator[bool | None]
 
 
-def sized(data: bytes) -> bytes:
-    return struct.pack(">I", len(data)) + data
-
-
 def cassandra(port: int) -> Client:
-    peer = socket.create_connection(("127.0.0.1", port), 30)
-
-    def ask(opcode: int, body: bytes) -> tuple[int, bytes]:
-        peer.sendall(struct.pack(">BBHB", 4, 0, 0, opcode) + sized(body))
-        answer, length = struct.unpack(">4xBI", receive(peer, 9))
-        return answer, receive(peer, length)
-
-    def query(text: str, expected: str = "") -> bool:
-        answer, body = ask(7, sized(text.encode()) + struct.pack(">HB", 4, 0))  # QUERY at QUORUM
-        return answer == 8 and expected.encode() in body  # RESULT
-
-    yield ask(1, b"\0\1\0\x0bCQL_VERSION\0\x053.0.0")[0] == 2  # STARTUP, READY
+    query = Cql(port).query
     yield query("CREATE KEYSPACE IF NOT EXISTS shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
     yield query("CREATE TABLE IF NOT EXISTS shop.items (id int PRIMARY KEY, name text)")
     for count in itertools.count():
@@ -77,6 +62,7 @@ def spring(port: int) -> Client:
         yield first.ask("/items", item) == (200, item)
         yield first.ask("/old/hat") == (200, item)
         yield first.log_in("/private/hat", "ann", "secret") == 200
+        yield first.ask("/orders", '{"buyer": {"name": "ann"}, "coupon": {"code": "x"}, "printer": "127.0.0.1:9100"}')[0] == 200
         yield second.ask("/items/hat") == item.encode()
         yield None
 

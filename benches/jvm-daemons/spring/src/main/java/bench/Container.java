@@ -20,6 +20,7 @@ import org.springframework.stereotype.Component;
 class Container implements WebServerFactoryCustomizer<TomcatServletWebServerFactory> {
   private static final String RULES = """
       RewriteRule ^/old/(.*)$ /items/$1 [L]
+      RewriteRule ^/moved/(.*)$ /items/$1 [R,L]
       """;
 
   @Override
@@ -35,6 +36,12 @@ class Container implements WebServerFactoryCustomizer<TomcatServletWebServerFact
     pages.addPattern("/private/*");
     var constraint = new SecurityConstraint();
     constraint.addCollection(pages);
+    for (String method : List.of("GET", "POST")) {
+      var reports = new SecurityCollection();
+      reports.addPattern("*.csv");
+      reports.addMethod(method);
+      constraint.addCollection(reports);
+    }
     constraint.addAuthRole("clerk");
     context.addSecurityRole("clerk");
     context.addConstraint(constraint);

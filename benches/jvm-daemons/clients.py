@@ -1,9 +1,10 @@
-"""Clients for the Spring application on loopback."""
+"""Small clients for daemons on loopback."""
 import hashlib
 import http.client
 import re
 import socket
 import struct
+import time
 
 DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
 END_STREAM, ACK, END_HEADERS = 1, 1, 4
@@ -18,6 +19,35 @@ def receive(peer: socket.socket, length: int) -> bytes:
             raise ConnectionError("the daemon closed the connection")
         data += piece
     return data
+
+
+def sized(data: bytes) -> bytes:
+    return struct.pack(">I", len(data)) + data
+
+
+class Cql:
+    """Version 4 of Cassandra's protocol."""
+    STARTUP, QUERY, RESULT, AUTH_RESPONSE, AUTH_SUCCESS = 1, 7, 8, 15, 16
+
+    def __init__(self, port: int, role: str = "cassandra") -> None:
+        """Logs in with the role's name as its password. A new node creates its first role some seconds after it opens the port."""
+        self.peer = socket.create_connection(("127.0.0.1", port), 30)
+        self.ask(self.STARTUP, b"\0\1\0\x0bCQL_VERSION\0\x053.0.0")
+        for _ in range(60):
+            if self.ask(self.AUTH_RESPONSE, sized(f"\0{role}\0{role}".encode()))[0] == self.AUTH_SUCCESS:
+                return
+            time.sleep(1)
+        raise ConnectionError(f"{role} cannot log in")
+
+    def ask(self, opcode: int, body: bytes) -> tuple[int, bytes]:
+        self.peer.sendall(struct.pack(">BBHB", 4, 0, 0, opcode) + sized(body))
+        answer, length = struct.unpack(">4xBI", receive(self.peer, 9))
+        return answer, receive(self.peer, length)
+
+    def query(self, text: str, expected: str = "") -> bool:
+        """Whether a statement succeeds at QUORUM, with that text in its result."""
+        answer, self.body = self.ask(self.QUERY, sized(text.encode()) + struct.pack(">HB", 4, 0))
+        return answer == self.RESULT and expected.encode() in self.body
 
 
 class Http1:
