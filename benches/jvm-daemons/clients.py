@@ -97,8 +97,10 @@ class Http2:
 
     def open(self, path: str, fields: Fields, method: str = "GET") -> None:
         """Starts a request. Names and values must be shorter than 127 bytes. The body of a POST is left open."""
-        fields = [(":method", method), (":scheme", "http"), (":authority", "localhost"), (":path", path), *fields]
-        block = "".join(f"\0{chr(len(name))}{name}{chr(len(value))}{value}" for name, value in fields)
+        # The numbers are HPACK's indexes of :method, :scheme, :authority and :path.
+        names = ["\2", "\6", "\1", "\4", *(f"\0{chr(len(name))}{name}" for name, _ in fields)]
+        values = [method, "http", "localhost", path, *(value for _, value in fields)]
+        block = "".join(f"{name}{chr(len(value))}{value}" for name, value in zip(names, values))
         self.stream += 2
         self.send(HEADERS, END_HEADERS | (0 if method == "POST" else END_STREAM), self.stream, block.encode("latin-1"))
 

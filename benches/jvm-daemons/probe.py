@@ -69,7 +69,7 @@ def ignores_bad_priority(port: int) -> bool:
     require(item)
     try:
         return Http2(port).ask("/items/hat", ("priority", "u=1:i")) == item
-    except ConnectionError:
+    except (ConnectionError, TimeoutError):
         return False
 
 
@@ -96,7 +96,7 @@ def errors(client: Http2) -> set[bytes]:
 
 def limits_streams_at_once(port: int) -> bool:
     client = Http2(port, acknowledge=False)
-    for _ in range(102):
+    for _ in range(101):
         client.open("/items", [("content-type", "application/json")], "POST")
     return judge(errors(client), {REFUSED_STREAM}, set())
 
