@@ -1,7 +1,7 @@
 # Sets up the JVM daemons of benches/releases in the current directory, from Maven Central.
 # Each function sets $version and the command $start, and $client if load.py and probe.py know the daemon.
 # shellcheck shell=bash disable=SC2034,SC2154
-jvm_daemons=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
+jvm_daemons=$(dirname "$(realpath "${BASH_SOURCE[0]}")") libraries=lib
 
 # Usage: jars PARENT GROUP:ARTIFACT[:VERSION]...   PARENT is empty, or the POM that sets the versions in a release.
 jars() {
@@ -78,6 +78,11 @@ add_probes() {
   javac -d agent "$jvm_daemons/ProbeAgent.java"
   jar --create --file agent.jar --manifest <(echo 'Premain-Class: ProbeAgent') -C agent .
   start=("${start[0]}" "-javaagent:$PWD/agent.jar=$((port + 2))" "${start[@]:1}")
+}
+
+# Prints each probe as a vulnerability and a command.
+list_jvm_probes() {
+  python3 "$jvm_daemons/probe.py" "$client" | sed "s|.*|& python3 ${jvm_daemons@Q}/probe.py $client $port &|"
 }
 
 # Returns when the daemon is warm. The load goes on.
