@@ -1,7 +1,7 @@
 # Sets up the JVM daemons of benches/releases in the current directory, from Maven Central.
-# Each function sets $version and the command $start, and $client if load.py speaks the daemon's protocol.
+# Each function sets $version and the command $start, and $client if load.py and probe.py know the daemon.
 # shellcheck shell=bash disable=SC2034,SC2154
-jvm_daemons=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
+jvm_daemons=$(dirname "$(realpath "${BASH_SOURCE[0]}")") libraries=lib
 
 # Usage: jars PARENT GROUP:ARTIFACT[:VERSION]...   PARENT is empty, or the POM that sets the versions in a release.
 jars() {
@@ -58,13 +58,31 @@ cassandra_release() {
 
 # Usage: spring_release extracted|jar
 spring_release() {
-  version=3.4.0 client=spring
+  version=3.4.0 client=spring libraries=extracted/lib
   local java jar=$PWD/source/target/shop.jar
   java=$(jdks | sed -n '$s/^[0-9]* //p')
   cp -r "$jvm_daemons/spring" source
   mvn -q -B -f source package > build.log 2>&1
-  if [ "$1" = extracted ]; then "$java" -Djarmode=tools -jar "$jar" extract --destination . --force >> build.log 2>&1; else cp "$jar" .; fi
-  start=("$java" -Xmx512m -XX:-UsePerfData -jar "$PWD/shop.jar" "--server.address=$address" "--server.port=$port")
+  "$java" -Djarmode=tools -jar "$jar" extract --destination extracted >> build.log 2>&1
+  [ "$1" = jar ] || jar=$PWD/extracted/shop.jar
+  start=("$java" -Xmx512m -XX:-UsePerfData -jar "$jar" "--server.address=$address" "--server.port=$port")
+}
+
+# Compiles the probes whose libraries the daemon has, and adds the agent that runs them to $start.
+# Of the recipes' probes, only those are used that upstream's fixed release passes too.
+add_probes() {
+  local recipes=$jvm_daemons/../../recipes/maven
+  java -XX:TieredStopAtLevel=1 "$jvm_daemons/CompileProbes.java" "$(printf '%s:' "$libraries"/*.jar)" "$recipes:$jvm_daemons/probes" \
+    "$recipes"/probes/{CVE-2024-{12801,13009,6763},CVE-2025-{58057,58457},CVE-2026-{18401,2332,24308,44249,45416,54513,54514,59901},GHSA-j3rv-43j4-c7qm}.java \
+    "$jvm_daemons"/probes/{CVE,GHSA}-*.java 2> checks.log
+  javac -d agent "$jvm_daemons/ProbeAgent.java"
+  jar --create --file agent.jar --manifest <(echo 'Premain-Class: ProbeAgent') -C agent .
+  start=("${start[0]}" "-javaagent:$PWD/agent.jar=$((port + 2))" "${start[@]:1}")
+}
+
+# Prints each probe as a vulnerability and a command.
+list_jvm_probes() {
+  python3 "$jvm_daemons/probe.py" "$client" | sed "s|.*|& python3 ${jvm_daemons@Q}/probe.py $client $port &|"
 }
 
 # Returns when the daemon is warm. The load goes on.
