@@ -1,10 +1,11 @@
-//! All that differs between Debian, Go, Maven and crates, behind one interface.
+//! All that differs between Debian, Go, Maven, crates and JDKs, behind one interface.
 //!
 //! Its first part, [`Identifier`], is declared in a lower crate, because the agent of a node needs only that part.
 
 mod crates;
 pub(crate) mod debian;
 mod go;
+mod jdk;
 mod job;
 mod maven;
 
@@ -17,7 +18,7 @@ use suture_builder::{BuildError, Origins};
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::Failure;
 use suture_host::pipeline::{ProjectFix, Subject};
-use suture_identify::identifiers::{Crates, Debian, Go, Identifier, Maven};
+use suture_identify::identifiers::{Crates, Debian, Go, Identifier, Jdk, Maven};
 use suture_proposal::advisories::{Advisories, Matches};
 
 use self::debian::Archives;
@@ -42,6 +43,11 @@ pub(crate) trait Registry: Identifier {
     /// Whether its components can't be checked without advisories.
     fn needs_advisories(&self) -> bool {
         true
+    }
+
+    /// The package in OSV that stands for all its components. Advisories that never name it check nothing.
+    fn only_package(&self) -> Option<&'static str> {
+        None
     }
 
     /// Whether `to` is known to be a later version.
@@ -116,7 +122,7 @@ pub(crate) trait Registry: Identifier {
     fn rehearsal(&self, job: &Job<'_>, work: &Path) -> Result<Option<Rehearsal>, Failure>;
 }
 
-pub(crate) const ALL: [&dyn Registry; 4] = [&Debian, &Go, &Maven, &Crates];
+pub(crate) const ALL: [&dyn Registry; 5] = [&Debian, &Go, &Maven, &Crates, &Jdk];
 
 /// `None` for an ecosystem that only a later release knows.
 pub(crate) fn registry(ecosystem: Ecosystem) -> Option<&'static dyn Registry> {

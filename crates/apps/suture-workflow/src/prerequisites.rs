@@ -88,7 +88,7 @@ impl MissingTools {
                 self.required.insert(MVN);
                 self.optional.extend([BWRAP, JAVAC].into_iter().filter(|_| step.is_ported()));
             }
-            Ecosystem::Other => {}
+            Ecosystem::Jdk | Ecosystem::Other => {}
         }
         if step.is_ported() && step.fixes.values().any(|fix| !fix.commits.is_empty()) {
             self.optional.insert(GIT);

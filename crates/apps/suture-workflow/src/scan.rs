@@ -169,7 +169,7 @@ impl Scanner {
                     ));
                     continue;
                 };
-                gaps.extend(feeds.gap(registry, &file.path));
+                gaps.extend(feeds.gap(registry, component, &file.path));
                 let mut lookup = Lookup {
                     advisories: &mut feeds.advisories,
                     archives: &mut self.archives,

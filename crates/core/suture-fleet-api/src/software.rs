@@ -23,6 +23,8 @@ pub enum Ecosystem {
     Maven,
     /// As a crate.
     Cargo,
+    /// By the vendor of a JDK, whose name it has.
+    Jdk,
     /// In one that a later release knows.
     #[serde(other)]
     Other,
@@ -37,7 +39,7 @@ pub struct Component {
     pub name: String,
     /// Its version.
     pub version: String,
-    /// The name of its source package, in Debian.
+    /// The name of its source package in Debian, or `java` for a JDK.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub source: String,
 }

@@ -192,6 +192,15 @@ impl Advisories {
         self.vulnerabilities.get(id).cloned().unwrap_or_default()
     }
 
+    /// Whether any advisory is about a package, in any version.
+    pub fn has_package(&self, ecosystem: &str, name: &str) -> bool {
+        self.entries
+            .get(&Self::key(name))
+            .into_iter()
+            .flatten()
+            .any(|entry| entry.package.may_be_of(ecosystem, name))
+    }
+
     /// The vulnerabilities that have this id or alias.
     pub fn called<'a>(&'a self, word: &'a str) -> impl Iterator<Item = &'a String> {
         let is_called = move |(id, known): &(&String, &Vulnerability)| {

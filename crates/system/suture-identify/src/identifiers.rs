@@ -32,7 +32,16 @@ impl Crates {
     pub const UNRECORDED: &str = "unrecorded";
 }
 
-/// Every ecosystem, in the order in which it sees a file.
+/// JDKs outside the distribution. [`InstalledJdk`](crate::InstalledJdk) identifies all files of one together.
+#[derive(Debug)]
+pub struct Jdk;
+
+impl Jdk {
+    /// The name by which advisories know the JDKs of all vendors.
+    pub const PACKAGE: &str = "java";
+}
+
+/// Every ecosystem that identifies single files, in the order in which it sees a file.
 pub(super) const ALL: [&dyn Identifier; 4] = [&Go, &Crates, &Maven, &Debian];
 
 /// The content of a file.
@@ -146,6 +155,12 @@ impl Identifier for Maven {
         components.retain(|known| part.map_or(!known.name.starts_with(':'), |part| part != known.name));
         let at = part.map_or(0, |_| components.len());
         components.splice(at..at, stated);
+    }
+}
+
+impl Identifier for Jdk {
+    fn ecosystem(&self) -> Ecosystem {
+        Ecosystem::Jdk
     }
 }
 

@@ -7,6 +7,7 @@ pub mod debian;
 mod elf;
 mod go;
 pub mod identifiers;
+mod jdk;
 mod maven;
 mod rust;
 mod static_c;
@@ -19,6 +20,7 @@ use suture_fleet_api::software::{Component, Linked};
 
 use self::elf::Elf;
 use self::identifiers::{Content, Format, Identifier, Maven};
+pub use self::jdk::InstalledJdk;
 pub use self::maven::classifier;
 
 /// `go.mod` requires this version of a module that exists only as a replacement.

@@ -261,9 +261,12 @@ impl Feeds {
     }
 
     /// Why a file can't count as checked against the advisories of an ecosystem.
-    pub(super) fn gap(&self, registry: &dyn Registry, path: &str) -> Option<Gap> {
-        let (name, feed) = (registry.name(), self.by_ecosystem.get(registry.name()));
-        let mut reason = match feed.and_then(|feed| self.main(feed)) {
+    pub(super) fn gap(&self, registry: &dyn Registry, component: &Component, path: &str) -> Option<Gap> {
+        let (ecosystem, only) = (registry.name(), registry.only_package());
+        let feed = self.by_ecosystem.get(ecosystem);
+        let name = only.map_or(ecosystem.to_owned(), |_| format!("{} {}", component.name, component.version));
+        let is_covered = only.is_none_or(|package| self.advisories.has_package(ecosystem, package));
+        let mut reason = match feed.and_then(|feed| self.main(feed)).filter(|_| is_covered) {
             Some((Form::Files, _)) if registry.needs_advisories() && !self.is_folder_complete => {
                 format!("there is no archive of the advisories for {name}, only single files")
             }
@@ -277,7 +280,7 @@ impl Feeds {
             reason = format!("{reason}, and the download has failed: {why}");
         }
         let remedy = format!(
-            "put {OSV}/{name}/all.zip below {}, or name a mirror or a complete directory with --advisories",
+            "put {OSV}/{ecosystem}/all.zip below {}, or name a mirror or a complete directory with --advisories",
             self.folder.display()
         );
         Some(Gap::new(path, reason, remedy))

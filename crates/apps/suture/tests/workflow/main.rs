@@ -70,6 +70,7 @@ scenarios! {
     sandboxed_crate
     scan_debian
     scan_imports
+    scan_jdk
     scan_linked
     team_builder
     team_exposure

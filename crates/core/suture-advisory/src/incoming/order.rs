@@ -21,8 +21,18 @@ pub fn compare(ecosystem: &str, one: &str, other: &str) -> Option<Ordering> {
         "Go" | "crates.io" => semantic(one, other),
         "Maven" => maven::compare(one, other),
         "Debian" => debian::compare(one, other),
+        "Bitnami" => Some(of_java(one)?.cmp(&of_java(other)?)),
         _ => None,
     }
+}
+
+/// A key that orders the versions of Java. Bitnami writes `11.0.15.1` as `11.0.15-1`.
+fn of_java(version: &str) -> Option<(Vec<u32>, bool)> {
+    let preview = version.strip_suffix("-ea");
+    let parts = preview.unwrap_or(version).split(['.', '-']);
+    let mut numbers: Vec<u32> = parts.map(|part| part.parse().ok()).collect::<Option<_>>()?;
+    while numbers.pop_if(|last| *last == 0).is_some() {}
+    Some((numbers, preview.is_none()))
 }
 
 /// Advisories have versions such as `0.52` and `1.0.25.1`. Their first three numbers decide most comparisons.

@@ -25,6 +25,25 @@ fn packages_are_in_the_order_of_dpkg() {
 }
 
 #[test]
+fn a_preview_of_java_precedes_its_release_and_a_fourth_number_follows_it() {
+    let all = [
+        "1.8.0",
+        "8.0.92",
+        "8.0.461",
+        "11.0.15-ea",
+        "11.0.15",
+        "11.0.15-1",
+        "11.0.15.2",
+        "25-ea",
+        "25",
+        "25.0.1",
+    ];
+    assert!(all.windows(2).all(|pair| order("Bitnami", pair[0], pair[1]) == "<"));
+    assert_eq!(order("Bitnami", "25", "25.0.0"), "==");
+    assert_eq!(compare("Bitnami", "8u461", "8.0.1"), None);
+}
+
+#[test]
 fn jars_are_in_the_order_of_maven() {
     let endings = " .0 .1 -1 a -a1 .M1 -beta9 -beta-10 .RC1 -cr1 .Final .RELEASE -SNAPSHOT -sp1 .v2020 -jre .sec01 _2 .Final-x-1 -rc.2";
     let all: Vec<_> = ["2", "2.0.0", "2.10"]

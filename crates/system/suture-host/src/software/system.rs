@@ -7,9 +7,9 @@ use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
 use suture_fleet_api::software::{Gap, LoadedFile, Service};
-use suture_identify::Contents;
 use suture_identify::debian::{Database, Replaced};
 use suture_identify::identifiers::Installation;
+use suture_identify::{Contents, InstalledJdk};
 use suture_jvm::{Archive, Jvm, Sources, Window};
 use suture_livepatch::maps::Mapping;
 use suture_livepatch::modules::Module;
@@ -46,6 +46,7 @@ impl<'s> System<'s> {
     /// The files of a process, and its gaps.
     pub(super) fn examine(&mut self, target: &TargetProcess) -> Service {
         let (mut service, jvm) = (Service::default(), Jvm::of(target.pid).map(|jvm| jvm.sources()));
+        let jdk = self.jdk(target);
         let is_ours =
             |path: &str| path.starts_with(PATCH_IMAGE) || jvm.is_some() && path.ends_with(JVM_AGENT);
         let mut modules: Vec<_> =
@@ -54,14 +55,15 @@ impl<'s> System<'s> {
         for module in modules {
             let build = module.build_id.clone().unwrap_or_default();
             let blank = LoadedFile { path: self.inside(&module.path), build, ..LoadedFile::default() };
-            let found = self.module(target, module, &blank, jvm.as_ref());
+            let found = self.module(target, module, &blank, jvm.as_ref(), jdk.as_ref());
             service.files.extend(found.unwrap_or_else(|error| vec![unreadable(blank, &error)]));
         }
         for Archive { path, file, .. } in jvm.iter().flat_map(|sources| &sources.archives) {
             let (settings, blank) =
                 (self.settings, LoadedFile { path: self.inside(path), ..LoadedFile::default() });
             let read = || jars::read(file, &blank.path, settings);
-            let found = self.identify(target.pid, &blank.path, file, path.ends_with(DELETED), read);
+            let found =
+                self.identify(target.pid, &blank.path, file, path.ends_with(DELETED), jdk.as_ref(), read);
             service.files.extend(found.unwrap_or_else(|error| vec![unreadable(blank, &error)]));
         }
         service.gaps.extend(jvm.iter().flat_map(|sources| jars::gaps(sources, target.pid)));
@@ -87,16 +89,28 @@ impl<'s> System<'s> {
         service
     }
 
+    fn jdk(&self, target: &TargetProcess) -> Option<InstalledJdk> {
+        let library = target.modules.iter().find(|module| module.name.starts_with("libjvm.so"))?;
+        let mapping = first_mapping(target, library).ok()?;
+        let file = target.mapped_file(mapping).ok()?;
+        let (content, len) = (Window::of(&file).ok()?, file.metadata().ok()?.len());
+        // After an upgrade, the `release` file describes another JDK than the one that runs.
+        InstalledJdk::of(&self.inside(&library.path), (&content, len), &self.database, |release| {
+            !mapping.deleted && !debian::has_changed(release, debian::started(target.pid))
+        })
+    }
+
     fn module(
         &mut self,
         target: &TargetProcess,
         module: &Module,
         blank: &LoadedFile,
         jvm: Option<&Sources>,
+        jdk: Option<&InstalledJdk>,
     ) -> io::Result<Vec<LoadedFile>> {
         let mapping = first_mapping(target, module)?;
         let (file, settings) = (target.mapped_file(mapping)?, self.settings);
-        let mut found = self.identify(target.pid, &blank.path, &file, mapping.deleted, || {
+        let mut found = self.identify(target.pid, &blank.path, &file, mapping.deleted, jdk, || {
             let contents = Contents::of_elf(&Window::of(&file)?, file.metadata()?.len());
             Ok(vec![settings.complete(blank, contents, || digests::sha256(&file).unwrap_or_default())])
         })?;
@@ -148,13 +162,14 @@ impl<'s> System<'s> {
         script.gaps.pop().map_or(Ok(script), Err)
     }
 
-    /// Adds the package to what `read` finds in a file: the file itself, and then the jars in it.
+    /// Adds the JDK and the package to what `read` finds in a file: the file itself, and then the jars in it.
     fn identify(
         &mut self,
         pid: i32,
         path: &str,
         file: &File,
         is_deleted: bool,
+        jdk: Option<&InstalledJdk>,
         read: impl FnOnce() -> io::Result<Vec<LoadedFile>>,
     ) -> io::Result<Vec<LoadedFile>> {
         let metadata = file.metadata()?;
@@ -164,6 +179,9 @@ impl<'s> System<'s> {
         }
         let mut parts = read()?.into_iter();
         let mut whole = parts.next().ok_or(io::ErrorKind::InvalidData)?;
+        if let Some(jdk) = jdk.filter(|jdk| jdk.has(path)) {
+            (whole.components, whole.gaps) = (vec![jdk.component.clone()], Vec::new());
+        }
         let replaced = is_deleted.then(|| debian::replaced(&metadata, pid));
         let installation =
             Installation { database: &self.database, md5: &mut || self.digests.md5(file), replaced };

@@ -61,6 +61,9 @@ impl Advice {
         };
         let outdated = format!("it runs {runs}, and {fixed} has the fix{caveat}");
         match proposal.map(|known| (&known.proposal, &known.proposal.progress)) {
+            _ if component.ecosystem == Ecosystem::Jdk => {
+                advice(format!("it runs {runs}, and a JDK can't be patched"), upgrade)
+            }
             _ if !is_covered => advice(
                 outdated,
                 format!("run `suture join` on the node again, or name {daemon} in a [[patch]] there"),
