@@ -20,6 +20,12 @@ const PROPERTIES_BYTES_MAX: u64 = 64 << 10;
 const VERSION_ATTRIBUTES: [&str; 3] = ["implementation-version", "bundle-version", "version"];
 const NAME_ATTRIBUTES: [&str; 4] =
     ["implementation-title", "bundle-symbolicname", "bundle-name", "automatic-module-name"];
+/// Projects whose archives put the project and a path before an artifact: `besu-evm.jar` is `org.hyperledger.besu:evm`.
+/// Each has the start of its file names, the directory of its classes, and its groups.
+const PREFIXED: [(&str, &str, &[&str]); 2] = [
+    ("besu-", "org/hyperledger/besu/", &["org.hyperledger.besu", "org.hyperledger.besu.internal"]),
+    ("teku-", "tech/pegasys/teku/", &["tech.pegasys.teku.internal"]),
+];
 
 /// A [`Jar`] with any reader.
 pub(super) trait JarFiles {
@@ -146,8 +152,19 @@ impl Evidence<'_> {
             return None;
         }
         let (guessed, doubt) = self.of_tomcat().map_or_else(|| self.guess(), |known| (known, None));
+        artifacts.extend(guessed.iter().flat_map(|own| self.unprefixed(own)));
         artifacts.splice(..0, guessed);
         doubt
+    }
+
+    /// The other names under which a jar of a project in [`PREFIXED`] may be published.
+    fn unprefixed(&self, Artifact { name, version, .. }: &Artifact) -> Vec<Artifact> {
+        let project = PREFIXED.iter().filter(|(start, classes, _)| {
+            name.starts_with(start) && self.directories.iter().any(|own| own.starts_with(classes))
+        });
+        let endings = || name.match_indices('-').take(4).map(|(at, _)| &name[at + 1..]);
+        let groups = project.flat_map(|(.., groups)| *groups);
+        groups.flat_map(|group| endings().map(|ending| Artifact::new(group, ending, version))).collect()
     }
 
     /// Tomcat's own archive has other file names than its artifacts, such as `catalina.jar`.

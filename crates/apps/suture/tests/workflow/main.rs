@@ -51,6 +51,7 @@ scenarios! {
     fix_go_unconfirmed
     fix_jar_by_words
     fix_jar_not_loaded
+    fix_jar_of_archive
     fix_jar_one_by_one
     fix_jar_unaided
     fix_jar_dependency

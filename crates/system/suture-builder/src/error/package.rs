@@ -144,7 +144,9 @@ impl PackageError {
             Self::UnknownJar { .. } => {
                 "name it with --package GROUP:ARTIFACT:VERSION, or compare two files with `suture diff`"
             }
-            Self::NoJar { .. } => "check both versions, and that `mvn` reaches a repository that has them",
+            Self::NoJar { .. } => {
+                "check both versions, and that `mvn` reaches a repository that has them, which may be their project's own"
+            }
             Self::OtherJar { .. } => {
                 "build it from its own source with --source, or compare two files with `suture diff`"
             }

@@ -11,17 +11,26 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use suture_classes::jar::Jar;
+use suture_classes::jar::{Jar, is_description};
 use suture_fleet_api::software::Component;
 
 use super::jars::Jars;
 use super::{tool, watched};
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
-use crate::{patch, running};
+use crate::patch;
 use suture_identify::{Contents, classifier};
 
 const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0";
+/// Repositories beside Maven Central, each after a part of the coordinates that it has.
+const REPOSITORIES: [(&str, &str); 6] = [
+    ("org.hyperledger.besu", "https://hyperledger.jfrog.io/artifactory/besu-maven/"),
+    ("tech.pegasys.teku", "https://artifacts.consensys.net/public/teku/maven/"),
+    ("tech.pegasys", "https://artifacts.consensys.net/public/maven/maven/"),
+    ("io.libp2p", "https://dl.cloudsmith.io/public/libp2p/jvm-libp2p/maven/"),
+    ("io.confluent", "https://packages.confluent.io/maven/"),
+    ("-ccs", "https://packages.confluent.io/maven/"),
+];
 
 /// One version of a jar: its group, its name, that version, and its classifier. No part has a character with a meaning in XML or in a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,14 +97,27 @@ impl Coordinates {
         )
     }
 
-    /// The content that runs, if it has the code of the published jar at `path`. Without one, that jar.
+    /// The content that runs, if it has the classes of the published jar at `path`. Without one, that jar.
+    ///
+    /// Other files may differ, because a patch starts from the content that runs.
     pub(super) fn as_running(&self, path: &Path, runs: Option<&[u8]>) -> Result<Vec<u8>, BuildError> {
         let published = std::fs::read(path).map_err(BuildError::doing("fetching the jars"))?;
         let Some(runs) = runs else { return Ok(published) };
-        running::as_twin(&published, runs).ok_or_else(|| {
-            let why = running::difference(&published, runs).unwrap_or_default();
-            PackageError::OtherJar { jar: self.to_string(), why }.into()
-        })
+        let other = |why| PackageError::OtherJar { jar: self.to_string(), why };
+        let open = |content| {
+            Jar::open(content, <[u8]>::len(content) as u64).map_err(|error| other(error.to_string()))
+        };
+        let (own, its) = (open(&published)?, open(runs)?);
+        let is_class = |name: &&str| name.strip_suffix(".class").is_some() && !is_description(name);
+        match own
+            .names()
+            .chain(its.names())
+            .filter(is_class)
+            .find(|name| own.read(name).ok() != its.read(name).ok())
+        {
+            Some(name) => Err(other(format!("{} differs", name.escape_debug())).into()),
+            None => Ok(runs.to_vec()),
+        }
     }
 
     /// Puts this jar with those that it needs into a directory, and returns its path.
@@ -162,7 +184,15 @@ impl Coordinates {
 
     /// The error for a version that Maven has failed to fetch.
     pub fn missing(&self, to: &str, said: String) -> PackageError {
-        PackageError::NoJar { jar: self.to_string(), to: to.to_owned(), said }
+        PackageError::NoJar { jar: self.to_string(), to: to.to_owned(), said: with_repository(said) }
+    }
+}
+
+/// Adds the repository of the artifact that a message names, if it is known. That artifact may be a dependency.
+fn with_repository(message: String) -> String {
+    match REPOSITORIES.iter().find(|(part, _)| message.contains(part)) {
+        Some((_, address)) => format!("{message}; add the repository {address} to Maven's settings.xml"),
+        None => message,
     }
 }
 

@@ -57,6 +57,12 @@ fn a_jar_without_a_record_needs_content_that_confirms_its_name() {
         ("web-1.1.jar", "web/A @1.1", ":web 1.1"),
         ("org.acme.web-1.0.jar", "org/acme/web/A", ":org.acme.web 1.0, ?"),
         ("web.jar", "web/A", "?"),
+        ("teku-app-1.0.jar", "teku/app/A", ":teku-app 1.0"),
+        (
+            "teku-ethereum-spec-25.1.0.jar",
+            "tech/pegasys/teku/spec/A Implementation-Title=teku-ethereum-spec",
+            ":teku-ethereum-spec 25.1.0, tech.pegasys.teku.internal:ethereum-spec 25.1.0, tech.pegasys.teku.internal:spec 25.1.0",
+        ),
         (
             "catalina.jar",
             "Bundle-SymbolicName=org.apache.tomcat-catalina Bundle-Version=9.0.1",

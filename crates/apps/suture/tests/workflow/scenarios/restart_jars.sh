@@ -4,8 +4,12 @@
 
 java_library 1.0.0 vulnerable
 java_daemon
-mkdir lib
+mkdir lib META-INF
 cp ./*.jar lib
+# The jar of a release archive may have another manifest than the published one.
+echo 'Built-By: packager' > META-INF/MANIFEST.MF
+zip --quiet lib/answer-1.0.0.jar META-INF/MANIFEST.MF
+cp lib/answer-1.0.0.jar original.zip
 java_library 1.0.1 fixed
 java_jar answer 1.0.2 Answer <<< 'public class Answer { public static String renamed() { return "fixed"; } }'
 java_library 1.1.0 newer
@@ -40,4 +44,4 @@ answers fixed
 exits 0 suture fix server --undo --restart
 answers vulnerable
 [ "$(echo lib/*)" = 'lib/answer-1.0.0.jar lib/server-1.0.0.jar' ]
-cmp {.,lib}/answer-1.0.0.jar
+cmp original.zip lib/answer-1.0.0.jar

@@ -8,9 +8,9 @@ use suture_classes::class_path::{Broken, newly_broken};
 use suture_classes::jar::Jar;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 
-use super::{Coordinates, coordinates, copy_dependencies};
-use crate::BuildError;
+use super::{Coordinates, coordinates, copy_dependencies, with_repository};
 use crate::release::{Order, Packed, Replacement, failed};
+use crate::{BuildError, running};
 use suture_identify::Contents;
 
 type Files = BTreeMap<String, Vec<u8>>;
@@ -27,16 +27,20 @@ pub(crate) fn fetch(order: &Order, sides: &[PathBuf; 2]) -> Result<Option<Packed
     let ([olds, news], mut rejected, mut contents) =
         ([download(&old)?, download(&new)?], Vec::new(), Vec::new());
     for ((file, old), new) in order.files.iter().zip(&old).zip(&new) {
+        let installed = local(&file.path, &file.build).filter(|_| order.is_local);
+        let is_published = |before: &[u8]| {
+            is_build(before, &file.build)
+                || installed.iter().any(|own| running::as_twin(before, own).is_some())
+        };
         let why = match (olds.get(&old.file()), news.get(&new.file())) {
-            (Some(before), Some(after)) if is_build(before, &file.build) => {
-                let installed = local(&file.path, &file.build).filter(|_| order.is_local);
+            (Some(before), Some(after)) if is_published(before) => {
                 fs::write(sides[0].join(old.file()), installed.as_ref().unwrap_or(before)).map_err(failed)?;
                 fs::write(sides[1].join(new.file()), after).map_err(failed)?;
                 contents.push([before, after]);
                 continue;
             }
-            (None, _) => format!("Maven can't fetch {old}"),
-            (_, None) => format!("Maven can't fetch {new}"),
+            (None, _) => with_repository(format!("Maven can't fetch {old}")),
+            (_, None) => with_repository(format!("Maven can't fetch {new}")),
             _ => format!("{} is not the published {old}, and its changes would be lost", file.path),
         };
         rejected.push((file.changes[0].clone(), why));
