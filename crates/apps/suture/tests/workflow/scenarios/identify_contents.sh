@@ -43,10 +43,6 @@ stop
 
 # A loader has closed the jar of a class that still runs, and another has opened a jar with the same class.
 java_jar plugin 1.0.0 Plugin <<< 'package org.example.plugin; public class Plugin {}'
-mkdir -p org/example/plugin
-unzip -q plugin-1.0.0.jar Plugin.class -d org/example/plugin
-zip --quiet --recurse-paths plugin-1.0.0.jar org
-zip --quiet --delete plugin-1.0.0.jar Plugin.class
 cp plugin-1.0.0.jar plugin-1.0.1.jar
 java_jar host 1.0.0 Host << 'END'
 import java.net.*;
