@@ -142,6 +142,17 @@ impl Methods {
 
     /// These methods, their callers up to the first public one, and all that those call.
     pub fn reached(&self, roots: &Ids) -> Ids {
+        self.callees(self.callers(roots), &|_| true)
+    }
+
+    /// These methods, their callers up to the first public one, all that they reach in their own packages, and the first calls out of those.
+    pub fn around(&self, roots: &Ids) -> Ids {
+        let packages: BTreeSet<_> = roots.iter().map(|[.., class]| names::package(class)).collect();
+        &self.callers(roots)
+            | &self.callees(roots.clone(), &|[.., class]| packages.contains(names::package(class)))
+    }
+
+    fn callers(&self, roots: &Ids) -> Ids {
         let mut found: BTreeSet<_> = roots.iter().filter_map(|id| self.position(id)).collect();
         let mut next = found.clone();
         while !next.is_empty() {
@@ -149,18 +160,18 @@ impl Methods {
                 (0..self.all.len()).filter(|at| self.calls()[*at].iter().any(|own| next.contains(own)));
             next = callers.filter(|at| found.insert(*at) && self.all[*at].1.access & PUBLIC == 0).collect();
         }
-        self.callees(found.iter().map(|at| &self.all[*at].0).chain(roots).cloned().collect(), usize::MAX)
+        found.iter().map(|at| &self.all[*at].0).chain(roots).cloned().collect()
     }
 
-    /// These methods, and those that they reach by at most this many calls.
-    pub fn callees(&self, mut found: Ids, mut depth: usize) -> Ids {
-        let mut next: Vec<_> = found.iter().filter_map(|id| self.position(id)).collect();
+    /// These methods and their callees. The calls of a callee count too if it `is_followed`.
+    pub fn callees(&self, mut found: Ids, is_followed: &dyn Fn(&Id) -> bool) -> Ids {
+        let mut pending: Vec<_> = found.iter().filter_map(|id| self.position(id)).collect();
         let mut is_seen = vec![false; self.all.len()];
-        while depth > 0 && !next.is_empty() {
-            let called = next.iter().flat_map(|at| &self.calls()[*at]).copied();
-            next = called.filter(|at| !std::mem::replace(&mut is_seen[*at], true)).collect();
-            found.extend(next.iter().map(|at| self.all[*at].0.clone()));
-            depth -= 1;
+        while let Some(next) = pending.pop() {
+            for at in self.calls()[next].iter().filter(|at| !std::mem::replace(&mut is_seen[**at], true)) {
+                found.insert(self.all[*at].0.clone());
+                pending.extend(is_followed(&self.all[*at].0).then_some(at));
+            }
         }
         found
     }

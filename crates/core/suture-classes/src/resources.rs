@@ -125,13 +125,13 @@ fn is_stamp(path: &str, [old, new]: [&BTreeMap<String, String>; 2]) -> bool {
         && changed.all(|key| STAMP_KEYS.iter().any(|word| key.to_ascii_lowercase().contains(word)))
 }
 
-/// Notices, Tomcat's descriptions for JMX, and the schemas from which Kafka's build has generated classes.
+/// Notices, Tomcat's translations and descriptions for JMX, and the schemas from which Kafka's build has generated classes.
 fn is_documentation(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
     let (stem, end) = name.split_once('.').unwrap_or((name, "txt"));
     let is_text = ["txt", "md", "html"].contains(&end);
     end != "java"
-        && ["NOTICE", "LICENSE", "README", "mbeans-descriptors.xml"]
+        && ["NOTICE", "LICENSE", "README", "LocalStrings_", "mbeans-descriptors.xml"]
             .iter()
             .any(|start| name.starts_with(start))
         || is_text && DOCUMENTS.iter().any(|own| stem.eq_ignore_ascii_case(own))

@@ -27,6 +27,8 @@ pub(crate) fn take_of<'p>(releases: Option<Releases>, files: impl Iterator<Item 
 /// Merges the change of a file from the second content to the third into the first. `None` if they conflict.
 pub(crate) type Merge = fn(&Path, [&Content; 3]) -> Result<Option<Content>, BuildError>;
 
+const PLAIN: Merge = |file, sides| Merges::default().merge_file(file, sides);
+
 /// The changes of the running version that one fix has made so far.
 pub(crate) struct Port<'a> {
     upstream: &'a mut dyn Upstream,
@@ -38,7 +40,7 @@ pub(crate) struct Port<'a> {
 
 impl<'a> Port<'a> {
     pub(crate) fn new(upstream: &'a mut dyn Upstream) -> Result<Self, BuildError> {
-        Self::merging(upstream, |file, sides| Merges::default().merge_file(file, sides))
+        Self::merging(upstream, PLAIN)
     }
 
     pub(crate) fn merging(upstream: &'a mut dyn Upstream, merge: Merge) -> Result<Self, BuildError> {
@@ -110,6 +112,9 @@ impl<'a> Port<'a> {
         for commit in inside.iter().chain(&outside) {
             let fetched = git.fetch(commit)?;
             let tests = fetched.tests(&[&self.running]);
+            if !inside.contains(commit) {
+                self.merge = PLAIN;
+            }
             match self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed) {
                 Err(error) if inside.contains(commit) => return Err(error),
                 Err(_) if matches!(outcome, Err(BuildError::Port(PortError::Misplaced { .. }))) => {}
@@ -123,8 +128,14 @@ impl<'a> Port<'a> {
         outcome.map(|()| self.finish())
     }
 
-    pub(crate) fn of_releases(mut self, releases: &Releases) -> Result<Backport, BuildError> {
-        let changes = self.upstream.between(releases)?;
+    /// Takes the changes of the `chosen` files.
+    pub(crate) fn of_releases(
+        mut self,
+        releases: &Releases,
+        chosen: &dyn Fn(&Path) -> bool,
+    ) -> Result<Backport, BuildError> {
+        let mut changes = self.upstream.between(releases)?;
+        changes.retain(|file, _| chosen(file));
         self.merge(changes, &releases.to).map(|()| self.finish())
     }
 

@@ -19,6 +19,9 @@ use crate::judge::{Role, Test};
 use crate::port::{Backport, Port, take_of};
 use crate::text::Merges;
 
+/// A larger port is nearly a whole release, which is tried without a compiler.
+const COMPLETED_FILES_MAX: usize = 60;
+
 /// Why a source gave no candidate.
 #[derive(Clone)]
 pub(super) struct Missing {
@@ -76,6 +79,12 @@ impl Finder {
         if location.recipe.is_some() {
             fix.known = fix.picked.clone();
         } else {
+            // A test needs the release's other changes around the fix.
+            if let (Ok(reference), false) = (&fix.reference, fix.tests.is_empty()) {
+                results.extend(
+                    tolerated(with_neighbours(&fix.picked, reference, sources))?.ok().flatten().map(Ok),
+                );
+            }
             if let Some(release) = location.release.as_ref().filter(|_| !fix.is_misplaced) {
                 if !self.releases.contains_key(release) {
                     on_step(&format!("comparing the sources of {release}"));
@@ -88,8 +97,8 @@ impl Finder {
                 fix.draft = fix.draft.or(draft);
             }
             let ports = fix.reference.iter().cycle().zip(results.iter().flatten());
-            let larger: Vec<_> = ports.map(|(reference, port)| Ok(reference.completed(port))).collect();
-            results.extend(larger);
+            let larger: Vec<_> = ports.map(|(reference, port)| reference.completed(port)).collect();
+            results.extend(larger.into_iter().filter(|port| port.len() <= COMPLETED_FILES_MAX).map(Ok));
             let ports = results.iter_mut().flatten().chain([&mut fix.picked]);
             for (reference, port) in fix.reference.iter().cycle().zip(ports) {
                 *port = reference.with_new_files(std::mem::take(port));
@@ -142,6 +151,19 @@ impl Finder {
     }
 }
 
+/// The port of all that the release changes in the files of a smaller one and around them.
+fn with_neighbours(
+    port: &Changes,
+    reference: &Reference,
+    sources: &mut Sources,
+) -> Result<Option<Changes>, BuildError> {
+    let releases = reference.before.as_ref().and_then(|before| Releases::new(before, &reference.release));
+    let (Some(releases), files) = (releases, reference.neighbours(port)) else { return Ok(None) };
+    Ok(Some(
+        Port::merging(sources, merge_or_take)?.of_releases(&releases, &|file| files.contains(file))?.changes,
+    ))
+}
+
 /// Where a commit conflicts, its own version of the file is taken, with the few earlier changes that it needs.
 fn merge_or_take(file: &Path, sides: [&Content; 3]) -> Result<Option<Content>, BuildError> {
     const EARLIER_HUNKS_MAX: usize = 30;
@@ -165,7 +187,7 @@ fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> R
         return Ok(Changes::new());
     };
     *draft = Some(take_of(Some(releases.clone()), sources.between(&releases)?.keys()));
-    let changes = Port::new(sources)?.of_releases(&releases)?.changes;
+    let changes = Port::new(sources)?.of_releases(&releases, &|_| true)?.changes;
     let jars = [sources.jar(Some(&releases.from))?, sources.jar(Some(release))?];
     let [old, new] = jars.each_ref().map(|jar| {
         Jar::open(jar.as_slice(), jar.len() as u64)

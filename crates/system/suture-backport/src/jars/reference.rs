@@ -2,7 +2,7 @@
 //!
 //! Maven's advisories name no methods. All that the fixing release changes therefore count as vulnerable, with their callers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -79,6 +79,13 @@ impl Reference {
         differing(&self.trees, files.map(PathBuf::from).chain(port.keys().cloned()))
     }
 
+    /// The files of a port, and those in which the release changes the code around their changed methods.
+    pub(super) fn neighbours(&self, port: &Changes) -> BTreeSet<PathBuf> {
+        let own = self.changed.iter().filter(|id| port.contains_key(Path::new(self.fixed.file(id))));
+        let near = &self.fixed.around(&own.cloned().collect()) & &self.changed;
+        near.iter().map(|id| self.fixed.file(id).into()).chain(port.keys().cloned()).collect()
+    }
+
     /// A port with the files that it names, if upstream has added them since the running version.
     pub(super) fn with_new_files(&self, mut port: Changes) -> Changes {
         let mut new = &self.fixed.files() - &self.running.files();
@@ -115,16 +122,11 @@ impl Reference {
             lacking.retain(|id| !has_source(self.fixed.file(id).as_ref()));
             untouched = &untouched - &methods.changed(&self.running);
         }
-        // A test can't stand in for a change of the release that the commits' own methods lead to.
+        // A test can't stand in for a change that the release makes around the commits' own methods.
         let own = picked.map(|picked| &picked.changed(&self.running) & &self.changed).unwrap_or_default();
-        tracing::debug!(
-            release = self.release,
-            own = ?self.fixed.shown(&own),
-            near = ?[1, 2, 3, 4, usize::MAX].map(|depth| self.fixed.shown(&(&self.fixed.callees(own.clone(), depth) & &(&untouched & &lacking))).into_iter().take(8).collect::<Vec<_>>()),
-            "REACH"
-        );
-        let is_testable =
-            !own.is_empty() && self.fixed.callees(own, usize::MAX).is_disjoint(&(&untouched & &lacking));
+        let missed = &self.fixed.around(&own) & &(&untouched & &lacking);
+        tracing::debug!(release = self.release, missed = ?self.fixed.shown(&missed));
+        let is_testable = !own.is_empty() && missed.is_empty();
         Doubt::about(&self.release, &self.fixed.shown(&lacking), is_testable)
     }
 
@@ -137,8 +139,8 @@ impl Reference {
     ) -> Result<(String, Vec<String>), BuildError> {
         let newest = sources.newest(&self.release)?;
         let patched = port.map_or_else(|| self.changed.clone(), |port| port.changed(&self.running));
-        let later =
-            &self.fixed.callees(patched, 1) & &self.fixed.changed(&*published.get(sources, Some(&newest))?);
+        let later = &self.fixed.callees(patched, &|_| false)
+            & &self.fixed.changed(&*published.get(sources, Some(&newest))?);
         Ok((newest, self.fixed.shown(&later)))
     }
 }
