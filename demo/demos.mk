@@ -1,5 +1,5 @@
 # The demos. `make demo NAME=etcd` makes `etcd-demo`, and the first one is the default.
-DEMOS := redis-demo zookeeper-demo nats-demo etcd-release-demo etcd-demo cometbft-demo agent-demo fleet-demo real-clients drill drill-daemons \
+DEMOS := redis-demo zookeeper-demo nats-demo etcd-release-demo cassandra-demo etcd-demo cometbft-demo agent-demo fleet-demo real-clients drill drill-daemons \
   chain kubernetes-demo
 .PHONY: $(DEMOS)
 
@@ -18,6 +18,9 @@ nats-demo: setup ## gives three members of a released nats-server all live fixes
 
 etcd-release-demo: setup ## the same for three members of etcd as its vendor builds it, and rolls them back (needs root; half an hour)
 	@programs=$$(scripts/build suture); demo/etcd/run $$programs/suture $(CACHE)/etcd-release
+
+cassandra-demo: setup ## gives three nodes of Cassandra all live fixes under load, by one propose and one approve (needs root and JDK 17; half an hour)
+	@programs=$$(scripts/build suture); demo/cassandra/run $$programs/suture $(CACHE)/cassandra
 
 kubernetes-demo: setup ## installs the chart in a throwaway cluster, and patches three NATS pods under load (needs root; a quarter of an hour); GROUP=zookeeper
 	@programs=$$(scripts/build suture); SUTURE=$$programs/suture demo/kubernetes/run $(GROUP)

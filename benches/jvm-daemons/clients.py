@@ -27,12 +27,13 @@ def sized(data: bytes) -> bytes:
 
 class Cql:
     """Version 4 of Cassandra's protocol."""
-    STARTUP, QUERY, RESULT, AUTH_RESPONSE, AUTH_SUCCESS = 1, 7, 8, 15, 16
+    STARTUP, READY, QUERY, RESULT, AUTH_RESPONSE, AUTH_SUCCESS = 1, 2, 7, 8, 15, 16
 
-    def __init__(self, port: int, role: str = "cassandra") -> None:
+    def __init__(self, port: int, role: str = "cassandra", host: str = "127.0.0.1") -> None:
         """Logs in with the role's name as its password. A new node creates its first role some seconds after it opens the port."""
-        self.peer = socket.create_connection(("127.0.0.1", port), 30)
-        self.ask(self.STARTUP, b"\0\1\0\x0bCQL_VERSION\0\x053.0.0")
+        self.peer = socket.create_connection((host, port), 30)
+        if self.ask(self.STARTUP, b"\0\1\0\x0bCQL_VERSION\0\x053.0.0")[0] == self.READY:
+            return
         for _ in range(60):
             if self.ask(self.AUTH_RESPONSE, sized(f"\0{role}\0{role}".encode()))[0] == self.AUTH_SUCCESS:
                 return

@@ -43,12 +43,22 @@ kafka_release() {
 }
 
 cassandra_release() {
-  version=5.0.2 client=cassandra
+  client=cassandra
+  cassandra_jars
+  cassandra_node "$address"
+}
+
+cassandra_jars() {
+  version=5.0.2
   jars org.apache.cassandra:cassandra-parent:$version org.apache.cassandra:cassandra-all:$version
+}
+
+# Usage: cassandra_node SEEDS
+cassandra_node() {
   mkdir -p conf/triggers
   cp "$jvm_daemons"/{cassandra/*,logback.xml} conf
   printf '%s\n' {listen,rpc}_address": $address" "native_transport_port: $port" \
-    "seed_provider: [{class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [{seeds: $address}]}]" >> conf/cassandra.yaml
+    "seed_provider: [{class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [{seeds: '$1'}]}]" >> conf/cassandra.yaml
   local options
   mapfile -t options < <(grep '^-' conf/jvm.options)
   start=("$(jdks | sed -n 's/^17 //p')" "${options[@]}" "-javaagent:$(echo "$PWD"/lib/jamm-*.jar)" "-Dcassandra.storagedir=$PWD/data"

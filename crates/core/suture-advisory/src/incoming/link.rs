@@ -11,6 +11,7 @@ const GITHUB: &str = "https://github.com/";
 const PULL: (&str, &str) = (GITHUB, "/pull/");
 const ISSUE: (&str, &str) = (GITHUB, "/issues/");
 const ADVISORY: (&str, &str) = (GITHUB, "/security/advisories/");
+const MERGE_REQUEST: (&str, &str) = ("https://", "/-/merge_requests/");
 const CHANGE: (&str, &str) = (GERRIT, "/+/");
 
 /// One change.
@@ -23,7 +24,8 @@ pub enum FixLink {
     Review(Review),
 }
 
-/// A pull request, an issue or a project's advisory on GitHub, or a change in Go's Gerrit. The messages of its commits name it.
+/// A pull request, an issue or a project's advisory on GitHub, a merge request of GitLab, or a change in Go's Gerrit.
+/// The messages of its commits name it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Review {
@@ -83,7 +85,7 @@ impl Review {
     pub fn repository(&self) -> String {
         format!(
             "{}{}",
-            if self.form.0 == GITHUB { GITHUB } else { "https://go.googlesource.com/" },
+            if self.form == CHANGE { "https://go.googlesource.com/" } else { self.form.0 },
             self.project
         )
     }
@@ -104,6 +106,9 @@ impl Review {
             let mut numbers = subject.split_whitespace().rev().take_while(|word| word.starts_with("(#"));
             subject.starts_with(&format!("Merge pull request #{number} "))
                 || numbers.any(|word| word == format!("(#{number})"))
+        } else if self.form == MERGE_REQUEST {
+            let path = self.project.split_once('/').unwrap_or_default().1;
+            message.lines().any(|line| line == format!("See merge request {path}!{number}"))
         } else {
             message.lines().any(|line| line == format!("Reviewed-on: {self}"))
         }
@@ -125,7 +130,7 @@ impl TryFrom<String> for Review {
                 form: (start, middle),
             })
         };
-        [PULL, ISSUE, ADVISORY, CHANGE].into_iter().find_map(read).ok_or("it is no link to a review")
+        [PULL, ISSUE, ADVISORY, CHANGE, MERGE_REQUEST].into_iter().find_map(read).ok_or("it is no link to a review")
     }
 }
 
@@ -190,6 +195,10 @@ mod tests {
             merging.iter().all(|text| pull.is_merged_by(text))
                 && !others.iter().any(|text| pull.is_merged_by(text))
         );
+        let request = review("https://git.example.org/a/b/-/merge_requests/12/diffs");
+        assert_eq!(request.repository(), "https://git.example.org/a/b");
+        let messages = ["a/b!12", "a/b!123", "c/b!12"].map(|name| format!("Merge\n\nSee merge request {name}"));
+        assert_eq!(messages.map(|text| request.is_merged_by(&text)), [true, false, false]);
         let change = review("https://go.dev/cl/12");
         assert_eq!(change.repository(), "https://go.googlesource.com/net");
         let messages = [12, 123].map(|number| format!("fix\n\nReviewed-on: {GERRIT}net/+/{number}\n"));

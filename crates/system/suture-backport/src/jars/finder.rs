@@ -127,11 +127,13 @@ impl Finder {
         sources: &mut Sources,
     ) -> Result<Option<Result<Backport, BuildError>>, BuildError> {
         let mut links = location.commits.clone();
-        let repository = links.is_empty().then(|| sources.repository()).transpose()?.flatten();
-        links.extend(repository.iter().flat_map(|own| self.git.naming(own, &location.names, release)));
+        let is_lost = self.git.resolve(&links, release).map_or(true, |found| found.iter().all(Vec::is_empty));
+        let repository = is_lost.then(|| sources.repository()).transpose()?.flatten();
+        let naming: Vec<_> = repository.iter().flat_map(|own| self.git.naming(own, &location.names, release)).collect();
+        links.extend(naming.clone());
         fix.known = self.git.changes(&links, release).unwrap_or_default();
         if let (Some(repository), Ok(reference @ Reference { before: Some(before), .. }), []) =
-            (&repository, &fix.reference, &links[..])
+            (&repository, &fix.reference, &naming[..])
         {
             let named = classes::named(&location.words, reference);
             let named = named.iter().filter_map(|class| class.rsplit('/').next()).collect();
