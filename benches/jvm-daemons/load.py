@@ -9,6 +9,7 @@ import socket
 import struct
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 
 from clients import Cql, Http1, Http2, receive, sized
@@ -82,6 +83,11 @@ def main() -> None:
     def one_round() -> list[bool | None]:
         return list(itertools.takewhile(lambda result: result is not None, client))
 
+    # ZooKeeper opens its port before it serves.
+    for _ in range(60):
+        if all(one_round()):
+            break
+        time.sleep(1)
     for _ in range(200):
         if not all(results := one_round()):
             sys.exit(f"a request of the warm-up failed: {results}")

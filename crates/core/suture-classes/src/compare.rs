@@ -24,7 +24,7 @@ use crate::renaming::Renaming;
 use crate::versions::{Classes, Library, Versions};
 use crate::{
     coroutines, emit, enums, fields, forwarding, imports, linkage, lower, moved_steps, names, numbered,
-    removed, report, resources, selection, shapes, stacking, state,
+    removed, report, resources, selection, shapes, siblings, stacking, state,
 };
 
 /// What is compared.
@@ -82,6 +82,7 @@ fn compare_without(
         );
         return Ok((refused(Report::default(), findings), BTreeSet::new()));
     }
+    adopt_siblings(&new_jar, &mut old, &new, deferred, &mut findings).map_err(|error| (1, error))?;
     let mut new = chosen(&old, new, &mut findings);
     let names = old.keys().cloned().collect();
     let on_load = OnLoad::take(deferred, &mut old, &new, &mut findings);
@@ -163,6 +164,31 @@ fn compare_without(
         emit::store(&mut delta.sections, &mut delta.symbols, name.to_owned(), list);
     }
     Ok((Comparison { report, delta: Some(delta) }, names))
+}
+
+/// Adds the old classes of the sibling jars. The added code of a patch is defined in one loader, which must have all its hosts.
+fn adopt_siblings(
+    new_jar: &Jar<&[u8]>,
+    old: &mut Classes,
+    new: &Classes,
+    deferred: &Deferred,
+    findings: &mut Findings<'_>,
+) -> Result<(), JarError> {
+    for content in siblings::old(new_jar)? {
+        let mut all = classes(&Jar::open(content.as_slice(), content.len() as u64)?)?;
+        all.retain(|name, _| !old.contains_key(name));
+        // The check would load the old form of a deferred class.
+        let changed = all.values().filter(|class| {
+            new.get(&class.name).is_some_and(|new| new.methods != class.methods)
+                && !deferred.keys().any(|own| names::outermost(own) == names::outermost(&class.name))
+        });
+        for Class { name, .. } in changed.map(|class| &**class) {
+            let why = "is in a sibling jar, which has another class loader";
+            findings.refuse_if(vec![Fact::OtherLoader(shown(name))], &names::class(name), why);
+        }
+        old.append(&mut all);
+    }
+    Ok(())
 }
 
 /// A JVM stops new calls only in the methods of hosts, so a class whose calls a switch waits for becomes one.

@@ -38,6 +38,11 @@ impl Contents {
         self.0.into_iter().flatten().collect()
     }
 
+    /// Whether the delta is of an earlier release.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Whether they include a class with a name such as `org/example/Gate`.
     pub fn has(&self, class: &str) -> bool {
         let mut first = entry(class, (0, 0));

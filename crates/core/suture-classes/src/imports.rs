@@ -128,7 +128,11 @@ impl Search<'_> {
         let Method { name, descriptor, access, .. } = method;
         let above = self.declaring(OLD, &names::of_class(class.parent.as_ref()?, name, descriptor))?;
         let is_virtual = (access | above.access_of(name, descriptor)?) & (ABSTRACT | PRIVATE | STATIC) == 0;
-        (is_virtual && !name.starts_with('<') && self.is_foreign(&above.name)).then(|| above.name.clone())
+        (is_virtual
+            && !name.starts_with('<')
+            && self.is_foreign(&above.name)
+            && !names::is_of_no_jar(&above.name))
+        .then(|| above.name.clone())
     }
 
     /// `helper` is the class of the code, if that is copied.

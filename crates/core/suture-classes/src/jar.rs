@@ -209,5 +209,8 @@ pub fn is_description(path: &str) -> bool {
     let is_about_jar = path
         .strip_prefix("META-INF/")
         .is_some_and(|name| ABOUT_JAR.iter().any(|start| name.starts_with(start)));
-    is_about_jar || is_signature(path) || path.ends_with("-info.class")
+    is_about_jar
+        || path.starts_with(crate::siblings::DIRECTORY)
+        || is_signature(path)
+        || path.ends_with("-info.class")
 }

@@ -43,6 +43,19 @@ pub(crate) fn file(of: &Class) -> String {
     of.source.as_ref().map(|source| shown(&format!("{}{source}", package(&of.name)))).unwrap_or_default()
 }
 
+/// Whether a class is an array, a part of the runtime, or a compiled JSP.
+pub fn is_of_no_jar(class: &str) -> bool {
+    // Libraries use `javax` and `com.sun` too.
+    const NOT_OF_JARS: &str = "[ java/ jdk/ sun/ netscape/ org/ietf/ org/jcp/ org/w3c/ org/xml/ org/apache/jsp/ \
+    javax/accessibility/ javax/annotation/processing/ javax/crypto/ javax/imageio/ javax/lang/ javax/management/ \
+    javax/naming/ javax/net/ javax/print/ javax/rmi/ javax/script/ javax/security/ javax/smartcardio/ javax/sound/ \
+    javax/sql/ javax/swing/ javax/tools/ javax/transaction/xa/ javax/xml/ com/sun/accessibility/ com/sun/beans/ \
+    com/sun/crypto/ com/sun/imageio/ com/sun/jarsigner/ com/sun/java/ com/sun/jdi/ com/sun/jmx/ com/sun/jndi/ \
+    com/sun/management/ com/sun/media/ com/sun/naming/ com/sun/net/ com/sun/nio/ com/sun/org/ com/sun/proxy/ \
+    com/sun/rowset/ com/sun/security/ com/sun/source/ com/sun/tools/";
+    NOT_OF_JARS.split(' ').any(|start| class.starts_with(start))
+}
+
 /// The package of a class, with the last slash.
 pub(crate) fn package(class: &str) -> &str {
     class.rfind('/').map_or("", |end| &class[..=end])

@@ -17,8 +17,18 @@ const PROPERTIES: &str = ".properties";
 const LOCAL_STRINGS: &str = "/LocalStrings.properties";
 /// The files that say which release a jar is, by the end of their names, and the keys that each release changes.
 const STAMPS: [&str; 6] = ["version", "versions", "serverinfo", "build", "build-info", "git"];
-const STAMP_KEYS: [&str; 9] =
-    ["version", "commit", "revision", "built", "build", "date", "timestamp", "server.info", "server.number"];
+const STAMP_KEYS: [&str; 10] = [
+    "version",
+    "commit",
+    "gitsha",
+    "revision",
+    "built",
+    "build",
+    "date",
+    "timestamp",
+    "server.info",
+    "server.number",
+];
 const DOCUMENTS: [&str; 8] =
     ["changelog", "changes", "license", "news", "notice", "overview", "package", "readme"];
 
@@ -135,6 +145,7 @@ fn is_documentation(path: &str) -> bool {
             .iter()
             .any(|start| name.starts_with(start))
         || is_text && DOCUMENTS.iter().any(|own| stem.eq_ignore_ascii_case(own))
+        || path.ends_with("changes/changes.xml")
         || path.starts_with("common/message/") && name.strip_suffix(".json").is_some()
 }
 

@@ -253,10 +253,12 @@ pub(super) fn named(changes: &Changes, files: impl Iterator<Item = PathBuf>) -> 
 
 /// The directory of a component in the repository.
 fn root(changes: &Changes, trees: &[&Path]) -> Option<PathBuf> {
+    changes.keys().filter(|path| !is_aside(path)).find_map(|path| root_of(path, trees)).map(Path::to_owned)
+}
+
+fn root_of<'p>(path: &'p Path, trees: &[&Path]) -> Option<&'p Path> {
     let has = |path: &Path| trees.iter().any(|tree| tree.join(path).is_file());
-    let mut code = changes.keys().filter(|path| !is_aside(path));
-    code.find_map(|path| path.ancestors().filter(|root| path.strip_prefix(root).is_ok_and(has)).last())
-        .map(Path::to_owned)
+    path.ancestors().filter(|root| path.strip_prefix(root).is_ok_and(has)).last()
 }
 
 /// The changes by their paths in a component, of which `trees` are releases. All code of the commit must be in it.
@@ -264,7 +266,10 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
     let has = |path: &Path| trees.iter().any(|tree| tree.join(path).is_file());
     let (root, mut found) = (root(&changes, trees), Changes::new());
     for (path, sides) in changes {
-        let inner = root.as_ref().and_then(|root| path.strip_prefix(root).ok());
+        // The trees of a jar may have the Java files of its siblings.
+        let is_java = path.extension().is_some_and(|end| end == "java") && !is_aside(&path);
+        let mut roots = root.as_deref().into_iter().chain(root_of(&path, trees).filter(|_| is_java));
+        let inner = roots.find_map(|root| path.strip_prefix(root).ok());
         let is_published = inner.is_some_and(has);
         if is_idle(&path, &sides) || is_aside(&path) && !(is_code(&path) && is_published) {
             continue;
@@ -273,6 +278,7 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
         let is_own = |inner: &&Path| {
             is_inner_path(&inner.to_string_lossy())
                 && !inner.ends_with("go.mod")
+                && !found.contains_key(*inner)
                 && (is_published || sides[0].is_none())
         };
         let inner =

@@ -14,6 +14,7 @@ use suture_advisory::recipe::Take;
 use suture_builder::changes::{Changes, TestFile};
 use suture_builder::maven::Coordinates;
 use suture_builder::maven::rebuild::{Beside, Rebuilder, diff};
+use suture_builder::maven::sources::Sources;
 use suture_builder::test_run::{NO_TIME, Outcomes, not_run};
 use suture_builder::{BuildError, ModuleFix, Pair, PortError};
 use suture_classes::jar::Jar;
@@ -69,7 +70,8 @@ impl JarFixes {
             .prefetch(locations.iter().map(|fix| fix.release.as_ref().unwrap_or(&fix.version)))?;
         let (mut finder, mut options, mut fixes) = (Finder::default(), Vec::new(), Vec::new());
         for location in locations {
-            let (fix, ports) = finder.find(location, &mut rebuilder.sources, on_step)?;
+            let (mut fix, ports) = finder.find(location, &mut rebuilder.sources, on_step)?;
+            fix.joined.iter_mut().try_for_each(|(sources, _)| rebuilder.admit_siblings(sources))?;
             options.push(
                 ports.into_iter().map(|changes| Candidate { changes, options: location.options() }).collect(),
             );
@@ -108,6 +110,11 @@ impl JarFixes {
             self.compiled.insert(changes.clone(), methods.map(Rc::new));
         }
         Ok(self.compiled[changes].clone())
+    }
+
+    /// The releases that a fix is compared with.
+    fn sources(&self, fix: usize) -> &Sources {
+        self.fixes[fix].joined.as_ref().map_or(&self.rebuilder.sources, |(sources, _)| sources)
     }
 
     /// Where the old jar lies beside its libraries during each comparison.
@@ -244,10 +251,13 @@ impl Ports for JarFixes {
     ) -> Result<(String, Vec<String>), String> {
         let change = self.search.choices(trial).remove(&fix);
         let port = change.and_then(|change| self.compiled.get(&self.candidates[change].changes)?.as_deref());
-        let reference = self.fixes[fix].reference.as_ref().map_err(|missing| missing.why.clone())?;
-        reference
-            .later(&mut self.rebuilder.sources, &mut self.published, port)
-            .map_err(|error| error.to_string())
+        let Fix { reference, joined, .. } = &mut self.fixes[fix];
+        let (sources, published) = match joined {
+            Some((sources, published)) => (sources, published),
+            None => (&mut self.rebuilder.sources, &mut self.published),
+        };
+        let reference = reference.as_ref().map_err(|missing| missing.why.clone())?;
+        reference.later(sources, published, port).map_err(|error| error.to_string())
     }
 
     fn tests(&self, fix: usize) -> &[Test] {
@@ -264,11 +274,11 @@ impl Ports for JarFixes {
             Source::Trial(trial) => {
                 merged(&mut self.merges, &self.candidates, trial).and_then(|all| self.jar(&all))?
             }
-            Source::Release(fix) => self.rebuilder.sources.jar(Some(&self.locations[*fix].version))?,
+            Source::Release(fix) => self.sources(*fix).jar(Some(&self.locations[*fix].version))?,
             // The tests come with the commits of the fix, so the release before those stands for all other changes.
             Source::TrialWithout(_, fix) | Source::ReleaseWithout(fix) => {
                 let reference = self.fixes[*fix].reference.as_ref().ok();
-                self.rebuilder.sources.jar(reference.and_then(|reference| reference.before.as_deref()))?
+                self.sources(*fix).jar(reference.and_then(|reference| reference.before.as_deref()))?
             }
         };
         let mut names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
@@ -284,14 +294,13 @@ impl Ports for JarFixes {
     }
 
     fn is_misplaced(&self, fix: usize) -> bool {
-        self.fixes[fix].is_misplaced
+        self.fixes[fix].is_misplaced || self.fixes[fix].joined.is_some()
     }
 
     fn classes(&self, fix: usize) -> BTreeSet<String> {
         let Fix { reference, known, .. } = &self.fixes[fix];
-        let of_fix = |reference| {
-            classes::of_fix(known, &self.locations[fix].words, reference, &self.rebuilder.sources)
-        };
+        let of_fix =
+            |reference| classes::of_fix(known, &self.locations[fix].words, reference, self.sources(fix));
         reference.as_ref().map(of_fix).unwrap_or_default()
     }
 

@@ -149,7 +149,7 @@ pub trait Ports {
     ) -> Result<Outcomes, BuildError>;
     /// Whether a source of a fix was missing for a reason that may pass, such as a failed download.
     fn lacks_source(&self, fix: usize) -> bool;
-    /// Whether a linked commit shows that the release which the advisory names lacks the fix.
+    /// Whether a linked commit shows that the release which the advisory names lacks the fix, or the part of it in a sibling jar.
     fn is_misplaced(&self, _fix: usize) -> bool {
         false
     }

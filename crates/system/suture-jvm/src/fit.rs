@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use suture_classes::copies::{self, Prints};
 use suture_classes::jar::Jar;
 use suture_classes::{ChangedResults, Contents};
-use suture_delta::jvm::Condition;
+use suture_delta::jvm::{Condition, HostClass};
 use suture_delta::{Delta, Kind};
 
 use crate::jars::{Window, remembered};
@@ -64,6 +64,7 @@ impl Jvm {
                 .extend(jars.flat_map(|jar| suture_classes::closed_jar_conditions(delta, &jar)));
         }
         classes.conditions.extend(self.stored_results(delta));
+        classes.conditions.extend(self.other_versions(delta));
         let classes = classes.clone();
         for class in &classes.added {
             let digest = digest(fitted.content(class.content).unwrap_or_default());
@@ -112,6 +113,25 @@ impl Jvm {
         )
     }
 
+    /// The refusals for the hosts in other jars than the delta's own, if the JVM has them in another version.
+    fn other_versions(&self, delta: &Delta) -> Vec<Condition> {
+        let (own, hosts) =
+            (Contents::of(delta), delta.meta.kind.classes().into_iter().flat_map(|all| &all.hosts));
+        let differs = |host: &&HostClass| {
+            let of_jar = |jar: &Jar<Window>| {
+                Vec::from_iter(jar.read(&format!("{}.class", host.name)).map(|file| digest(&file)))
+            };
+            let (found, old) =
+                (self.search(&format!("class {}", host.name), &of_jar), delta.content(host.old));
+            found.iter().any(|(_, found)| Some(found) != old.map(digest).as_ref())
+        };
+        let foreign = hosts.filter(|host| !own.is_empty() && !own.has(&host.name));
+        foreign
+            .filter(differs)
+            .map(|host| certain(&host.name, "is in another jar, of which the JVM has another version"))
+            .collect()
+    }
+
     /// The conditions under which its other jars and directories have stored a result that the delta changes.
     fn stored_results(&self, delta: &Delta) -> Vec<Condition> {
         let (mut all, mut seen, mut entries) =
@@ -157,6 +177,11 @@ impl Listing {
         suture_classes::with_fresh_names(delta, &|name, file| self.has_class(name, file) == Some(false))
             .map_or(Cow::Borrowed(delta), Cow::Owned)
     }
+}
+
+/// A refusal that needs no fact.
+pub(crate) fn certain(class: &str, why: &str) -> Condition {
+    Condition { function: class.replace('/', "."), why: why.to_owned(), facts: Vec::new(), refuses: true }
 }
 
 fn digest(file: &[u8]) -> String {

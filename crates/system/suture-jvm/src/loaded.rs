@@ -19,14 +19,6 @@ const ITEMS_MAX: usize = 2_000_000;
 const NAMES_MAX: usize = 500_000;
 /// The JVM may unload a class while it is read.
 const ATTEMPTS: usize = 3;
-/// The beginnings of arrays, of the runtime's classes, and of compiled JSPs. Libraries use `javax` and `com.sun` too.
-const NOT_OF_JARS: &str = "[ java/ jdk/ sun/ netscape/ org/ietf/ org/jcp/ org/w3c/ org/xml/ org/apache/jsp/ \
-    javax/accessibility/ javax/annotation/processing/ javax/crypto/ javax/imageio/ javax/lang/ javax/management/ \
-    javax/naming/ javax/net/ javax/print/ javax/rmi/ javax/script/ javax/security/ javax/smartcardio/ javax/sound/ \
-    javax/sql/ javax/swing/ javax/tools/ javax/transaction/xa/ javax/xml/ com/sun/accessibility/ com/sun/beans/ \
-    com/sun/crypto/ com/sun/imageio/ com/sun/jarsigner/ com/sun/java/ com/sun/jdi/ com/sun/jmx/ com/sun/jndi/ \
-    com/sun/management/ com/sun/media/ com/sun/naming/ com/sun/net/ com/sun/nio/ com/sun/org/ com/sun/proxy/ \
-    com/sun/rowset/ com/sun/security/ com/sun/source/ com/sun/tools/";
 /// The beginnings of the runtime's other classes. They count only in the boot loader, which never closes a jar.
 const OF_BOOT_LOADER: [&str; 5] = ["javax/", "com/sun/", "com/oracle/", "com/azul/", "org/omg/"];
 /// Parts of the names of proxies, lambdas and hidden classes.
@@ -159,8 +151,7 @@ impl Memory {
 }
 
 fn is_from_jar(class: &str) -> bool {
-    !NOT_OF_JARS.split(' ').any(|start| class.starts_with(start))
-        && !GENERATED.iter().any(|part| class.contains(part))
+    !suture_classes::is_of_no_jar(class) && !GENERATED.iter().any(|part| class.contains(part))
 }
 
 fn too_many() -> io::Error {

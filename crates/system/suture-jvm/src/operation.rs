@@ -144,6 +144,12 @@ impl Jvm {
     pub fn obstacles(&self, delta: &Delta) -> Result<Vec<Condition>, Refusal> {
         let mut listing = Listing::default();
         let (patch, delta) = self.admit("trial", delta, &mut listing)?;
+        let others = self.record()?.listing.patches;
+        let mut others =
+            others.iter().filter(|other| other.build_id != patch.build_id).flat_map(|other| &other.hosts);
+        if let Some(host) = others.find(|host| patch.hosts.contains(host)) {
+            return Ok(vec![crate::fit::certain(host, "is changed by the patch of another jar")]);
+        }
         listing.patches.push(patch);
         let request = request::trial(request::change(self.record()?.serial, &listing, &[("trial", &delta)])?);
         let answer = self.ask(&request, Instant::now() + READ_MAX, SWITCH_MAX)?;

@@ -53,6 +53,7 @@ scenarios! {
     fix_jar_not_loaded
     fix_jar_of_archive
     fix_jar_one_by_one
+    fix_jar_siblings
     fix_jar_unaided
     fix_jar_dependency
     fix_one_daemon

@@ -130,7 +130,10 @@ impl TryFrom<String> for Review {
                 form: (start, middle),
             })
         };
-        [PULL, ISSUE, ADVISORY, CHANGE, MERGE_REQUEST].into_iter().find_map(read).ok_or("it is no link to a review")
+        [PULL, ISSUE, ADVISORY, CHANGE, MERGE_REQUEST]
+            .into_iter()
+            .find_map(read)
+            .ok_or("it is no link to a review")
     }
 }
 
@@ -197,7 +200,8 @@ mod tests {
         );
         let request = review("https://git.example.org/a/b/-/merge_requests/12/diffs");
         assert_eq!(request.repository(), "https://git.example.org/a/b");
-        let messages = ["a/b!12", "a/b!123", "c/b!12"].map(|name| format!("Merge\n\nSee merge request {name}"));
+        let messages =
+            ["a/b!12", "a/b!123", "c/b!12"].map(|name| format!("Merge\n\nSee merge request {name}"));
         assert_eq!(messages.map(|text| request.is_merged_by(&text)), [true, false, false]);
         let change = review("https://go.dev/cl/12");
         assert_eq!(change.repository(), "https://go.googlesource.com/net");

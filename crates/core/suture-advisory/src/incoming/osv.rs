@@ -235,7 +235,11 @@ impl Package {
 /// GitHub's advisories give the type `WEB` to all links. Those for Maven name no functions, so any way to the commits counts.
 fn link_to_fix(reference: &Value, is_maven: bool) -> Option<&str> {
     let url = text(&reference["url"]);
-    let signs = if is_maven { &["/commit", "a=commit", "/pull/", "/issues/", "/merge_requests/"][..] } else { &["/commit"] };
+    let signs = if is_maven {
+        &["/commit", "a=commit", "/pull/", "/issues/", "/merge_requests/"][..]
+    } else {
+        &["/commit"]
+    };
     let is_likely = ["WEB", "REPORT"].map(Value::from).contains(&reference["type"])
         && signs.iter().any(|sign| url.contains(sign));
     (reference["type"] == "FIX" || is_likely).then_some(url)

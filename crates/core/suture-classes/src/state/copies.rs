@@ -42,6 +42,7 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
             let mut reads = program.users(field).into_iter().map(|(_, opcode)| opcode);
             let holder = match reads.find(|opcode| [GETFIELD, GETSTATIC].contains(opcode)) {
                 _ if decision(findings.options, class, name).is_some() => continue,
+                Some(GETFIELD) if is_recycled(program, field) => continue,
                 Some(GETFIELD) => Fact::Objects(shown(class)),
                 Some(_) => Fact::Initialised(shown(class)),
                 None => continue,
@@ -53,6 +54,17 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
             );
         }
     }
+}
+
+/// Whether a field of a pooled object is reset after each use, as those of Tomcat's requests are.
+fn is_recycled(program: &Program<'_>, field: Id<'_>) -> bool {
+    let Some(flow) =
+        program.resolve(Side::Old, [field[0], "recycle", "()V"]).and_then(|id| program.flow(Side::Old, id))
+    else {
+        return false;
+    };
+    let is_reset = |write: &Write<'_>| flow.is_constant(write.place) && flow.digests()[write.place].1 == 0;
+    writes(program, Side::Old, &flow).iter().any(|write| write.field == field && is_reset(write))
 }
 
 /// The fields that get a value from the old version of a method or from its setters, but not from the new one.

@@ -56,30 +56,35 @@ fn is_message(file: &Path) -> bool {
 }
 
 /// The path of a Java file in its jar.
-fn inner_path(file: &Path, content: &[u8]) -> Option<String> {
+pub(super) fn inner_path(file: &Path, content: &[u8]) -> Option<String> {
     let (name, text) = (file.file_name()?.to_str()?, String::from_utf8_lossy(content));
     let package = text.lines().find_map(|line| line.trim().strip_prefix("package ")?.split_once(';'));
     let directory = package.map(|(name, _)| name.trim().replace('.', "/") + "/").unwrap_or_default();
     name.strip_suffix(".java").map(|_| directory + name)
 }
 
+/// The classes of a file. If the running version lacks it, its code may have been in any class of that package which has changed since.
+fn of_file(file: &str, Reference { running, fixed, .. }: &Reference) -> Names {
+    let mut files = BTreeSet::from([file]);
+    if running.classes_of(file).is_empty() {
+        files.extend(running.changed(fixed).iter().map(|id| running.file(id)));
+        files.retain(|other| Path::new(other).parent() == Path::new(file).parent());
+    }
+    files.into_iter().flat_map(|file| running.classes_of(file)).map(str::to_owned).collect()
+}
+
 /// A class of a sibling jar counts too.
-fn of_changes(changes: &Changes, Reference { running, fixed, .. }: &Reference) -> Option<Names> {
-    let (mut own, mut siblings) = (Names::new(), Names::new());
+fn of_changes(changes: &Changes, reference: &Reference) -> Option<Names> {
+    let mut all = Names::new();
     for (file, [old, _]) in changes.iter().filter(|(file, _)| !is_message(file)) {
         let Some(old) = old else { continue };
         let file = inner_path(file, old)?;
-        let classes = running.classes_of(&file);
-        // The running version may have that code in another class.
-        if classes.is_empty() && !fixed.classes_of(&file).is_empty()
-            || running.has_other_constant(&file, fixed)
-        {
+        if reference.running.has_other_constant(&file, &reference.fixed) {
             return None;
         }
-        siblings.extend(classes.is_empty().then(|| file.trim_end_matches(".java").to_owned()));
-        own.extend(classes.into_iter().map(str::to_owned));
+        all.extend(of_file(&file, reference).into_iter().chain([file.trim_end_matches(".java").to_owned()]));
     }
-    (!own.is_empty()).then(|| &own | &siblings)
+    (!all.is_empty()).then_some(all)
 }
 
 /// `None` among the versions is the running one.
@@ -89,12 +94,10 @@ fn of_releases(versions: [Option<&String>; 2], reference: &Reference, sources: &
     let [old, new] = [&old, &new].map(|jar| Jar::open(jar.as_slice(), jar.len() as u64).ok());
     let (old, new, mut all) = (old?, new?, Names::new());
     for file in changed_sources([&old, &new]).into_iter().filter(|file| !is_message(file.as_ref())) {
-        let classes = reference.running.classes_of(&file);
         let is_new = old.summary(&format!("{}.class", file.strip_suffix(".java")?)).is_none();
-        if classes.is_empty() && !is_new {
-            return None;
+        if !is_new || !reference.running.classes_of(&file).is_empty() {
+            all.extend(of_file(&file, reference));
         }
-        all.extend(classes.into_iter().map(str::to_owned));
     }
     (!all.is_empty()).then_some(all)
 }

@@ -1,6 +1,7 @@
 //! Finds the changes of a jar's source that may contain a fix: from its recipe, its commits and its release.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::path::Path;
 
 use suture_advisory::incoming::{FixLink, FixLocation};
@@ -40,6 +41,8 @@ pub(super) struct Fix {
     pub(super) missing: Vec<Missing>,
     pub(super) draft: Option<Take>,
     pub(super) is_misplaced: bool,
+    /// If its commits reach into sibling jars, the releases of all of them together.
+    pub(super) joined: Option<(Sources, Published)>,
 }
 
 /// What the fixes of one jar share.
@@ -60,9 +63,27 @@ impl Finder {
         sources: &mut Sources,
         on_step: &mut dyn FnMut(&str),
     ) -> Result<(Fix, Vec<Changes>), BuildError> {
+        let alone = self.find_in(location, sources, on_step)?;
+        let names = siblings(&alone.0, sources.artifact());
+        let joined = (!names.is_empty()).then(|| tolerated(sources.with_siblings(&names))).transpose()?;
+        let Some(Ok(mut joined)) = joined else { return Ok(alone) };
+        joined.prefetch(location.release.iter())?;
+        let own = (take(&mut self.published), take(&mut self.releases));
+        let (fix, ports) = self.find_in(location, &mut joined, on_step)?;
+        let joined = Some((joined, take(&mut self.published)));
+        (self.published, self.releases) = own;
+        Ok((Fix { joined, ..fix }, ports))
+    }
+
+    fn find_in(
+        &mut self,
+        location: &FixLocation,
+        sources: &mut Sources,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<(Fix, Vec<Changes>), BuildError> {
         let reference = tolerated(Reference::new(sources, &mut self.published, location))?;
         let (picked, known, tests, missing, draft, is_misplaced) = Default::default();
-        let mut fix = Fix { reference, picked, known, tests, missing, draft, is_misplaced };
+        let mut fix = Fix { reference, picked, known, tests, missing, draft, is_misplaced, joined: None };
         let port = match (&location.recipe, &location.release) {
             (Some(recipe), _) => Some(Port::new(sources)?.of_recipe(recipe, &mut self.git)),
             (None, Some(release)) => self.of_commits(&mut fix, location, release, sources)?,
@@ -101,7 +122,7 @@ impl Finder {
             results.extend(larger.into_iter().filter(|port| port.len() <= COMPLETED_FILES_MAX).map(Ok));
             let ports = results.iter_mut().flatten().chain([&mut fix.picked]);
             for (reference, port) in fix.reference.iter().cycle().zip(ports) {
-                *port = reference.with_new_files(std::mem::take(port));
+                *port = reference.with_new_files(take(port));
             }
         }
         let errors = results.iter().filter_map(|result| result.as_ref().err());
@@ -129,7 +150,8 @@ impl Finder {
         let mut links = location.commits.clone();
         let is_lost = self.git.resolve(&links, release).map_or(true, |found| found.iter().all(Vec::is_empty));
         let repository = is_lost.then(|| sources.repository()).transpose()?.flatten();
-        let naming: Vec<_> = repository.iter().flat_map(|own| self.git.naming(own, &location.names, release)).collect();
+        let naming: Vec<_> =
+            repository.iter().flat_map(|own| self.git.naming(own, &location.names, release)).collect();
         links.extend(naming.clone());
         fix.known = self.git.changes(&links, release).unwrap_or_default();
         if let (Some(repository), Ok(reference @ Reference { before: Some(before), .. }), []) =
@@ -151,6 +173,30 @@ impl Finder {
         }
         Ok(Some(Port::merging(sources, merge_or_take)?.of_commits(&links, release, &mut self.git)))
     }
+}
+
+/// The other artifacts that the commits of a fix change. Most are named after their directories, as `netty-codec` is after `codec`.
+fn siblings(Fix { known, reference, .. }: &Fix, artifact: &str) -> BTreeSet<String> {
+    let mut modules = [BTreeSet::new(), BTreeSet::new()];
+    for (reference, (file, [old, _])) in reference.iter().cycle().zip(known) {
+        let module = file
+            .ancestors()
+            .filter(|own| own.ends_with("src"))
+            .last()
+            .and_then(|src| src.parent()?.file_name()?.to_str());
+        if let Some(inner) = old.as_ref().and_then(|old| classes::inner_path(file, old)) {
+            let is_own =
+                [&reference.running, &reference.fixed].iter().any(|jar| !jar.classes_of(&inner).is_empty());
+            modules[usize::from(is_own)].extend(module);
+        }
+    }
+    let [others, own] = modules;
+    let prefix = own.iter().find_map(|module| artifact.strip_suffix(module)).unwrap_or_default();
+    others
+        .difference(&own)
+        .map(|module| format!("{prefix}{module}"))
+        .filter(|name| name != artifact)
+        .collect()
 }
 
 /// The port of all that the release changes in the files of a smaller one and around them.
@@ -202,7 +248,11 @@ fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> R
     let hidden = changed_sources([&old?, &new?]).into_iter().find(is_hidden);
     let before = Release::Maven(sources.running.in_version(&releases.from)?, None);
     let raised = || before.fetch(release, Origins::default(), &mut |_| ())?.raised_dependencies();
-    match hidden.map_or_else(raised, |file| Ok(vec![file]))?.pop() {
+    match hidden
+        .map_or_else(raised, |file| Ok(vec![file]))?
+        .into_iter()
+        .rfind(|file| !sources.is_sibling(file, release))
+    {
         Some(file) => Err(PortError::Outside { file }.into()),
         None => Ok(changes),
     }

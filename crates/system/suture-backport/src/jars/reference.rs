@@ -105,6 +105,13 @@ impl Reference {
         port
     }
 
+    /// The methods that a port changes. Its jar has only those siblings in which it changes something.
+    fn edited(&self, port: &Methods) -> Ids {
+        let mut all = port.changed(&self.running);
+        all.retain(|id| !port.file(id).is_empty());
+        all
+    }
+
     /// `ports` are the port in its trial and by itself, and `picked` is the jar with its commits or its recipe.
     pub(super) fn doubt(&self, ports: &[(Changes, Rc<Methods>)], picked: Option<&Methods>) -> Option<Doubt> {
         if self.changed.is_empty() {
@@ -120,10 +127,10 @@ impl Reference {
             };
             lacking = &lacking & &self.fixed.changed(methods);
             lacking.retain(|id| !has_source(self.fixed.file(id).as_ref()));
-            untouched = &untouched - &methods.changed(&self.running);
+            untouched = &untouched - &self.edited(methods);
         }
         // A test can't stand in for a change that the release makes around the commits' own methods.
-        let own = picked.map(|picked| &picked.changed(&self.running) & &self.changed).unwrap_or_default();
+        let own = picked.map(|picked| &self.edited(picked) & &self.changed).unwrap_or_default();
         let missed = &self.fixed.around(&own) & &(&untouched & &lacking);
         tracing::debug!(release = self.release, missed = ?self.fixed.shown(&missed));
         let is_testable = !own.is_empty() && missed.is_empty();
@@ -138,7 +145,7 @@ impl Reference {
         port: Option<&Methods>,
     ) -> Result<(String, Vec<String>), BuildError> {
         let newest = sources.newest(&self.release)?;
-        let patched = port.map_or_else(|| self.changed.clone(), |port| port.changed(&self.running));
+        let patched = port.map_or_else(|| self.changed.clone(), |port| self.edited(port));
         let later = &self.fixed.callees(patched, &|_| false)
             & &self.fixed.changed(&*published.get(sources, Some(&newest))?);
         Ok((newest, self.fixed.shown(&later)))

@@ -95,3 +95,25 @@ class Native { static { System.loadLibrary("missing"); } static String name() { 
     done(&pair, &["apply"], &target);
     assert_eq!(target.ask("ask"), "new");
 }
+
+#[test]
+fn a_value_that_a_pooled_object_loses_after_each_use_is_no_old_state() {
+    const POOLED: &str = r#"
+// app/Main
+public class Main {
+    static final Request POOL = new Request();
+    public static String answer(String line) { POOL.recycle(); admit(POOL, line); return "" + POOL.user; }
+    static void admit(Request request, String line) { «request.user = line;|» }
+}
+// app/Request
+class Request { String user; void recycle() { RESET } }
+"#;
+    for (reset, exit) in [("user = null;", 0), ("if (Main.POOL != this) user = null;", 6), ("", 6)] {
+        let pair = jars(&POOLED.replace("RESET", reset), 8);
+        pair.diff();
+        let mut target = start(INSTALLED, &pair.old, &[]);
+        assert_eq!(target.ask("root"), "root");
+        assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(exit), "{reset}");
+        assert_eq!(target.ask("guest"), if exit == 0 { "null" } else { "root" });
+    }
+}

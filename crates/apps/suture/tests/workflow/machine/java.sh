@@ -56,8 +56,8 @@ maven_release() {
 #!/bin/bash -e
 [[ \$* != *effective-pom* ]] || exec cp "$WORK/repository/effective.xml" .
 [[ \$(< pom.xml) != *junit-platform-console* ]] || cp "$WORK/repository/junit.jar" .
-[[ \$(< pom.xml) =~ answer.*1.0.([0-9])(.?)./version..classifier.(sources)? ]]
-cp "$WORK/repository/answer-1.0.\$((BASH_REMATCH[1] - \${#BASH_REMATCH[2]}))\${BASH_REMATCH[3]:+-sources}.jar" .
+[[ \$(< pom.xml) =~ (answer|words).*1.0.([0-9])(.?)./version..classifier.(sources)? ]]
+cp "$WORK/repository/\${BASH_REMATCH[1]}-1.0.\$((BASH_REMATCH[2] - \${#BASH_REMATCH[3]}))\${BASH_REMATCH[4]:+-sources}.jar" .
 END
   chmod +x bin/mvn
 }

@@ -85,11 +85,11 @@ impl Compiler {
         release.get("JAVA_VERSION").map(|version| version.replace('"', "")).unwrap_or_default()
     }
 
-    /// The jar `old` with these changes of its source `tree`. A copy of it lies at `path`, beside its libraries.
+    /// The jar `old` with these changes of its source `trees`. A copy of it lies at `path`, beside its libraries.
     pub(super) fn rebuild(
         &self,
         (old, path): (&[u8], &Path),
-        tree: &Path,
+        trees: &[PathBuf],
         changes: &Changes,
     ) -> Result<Vec<u8>, BuildError> {
         let jar = Jar::open(old, old.len() as u64).map_err(|error| failed()(std::io::Error::other(error)))?;
@@ -117,7 +117,8 @@ impl Compiler {
                     Ok::<_, BuildError>(self.made.borrow()[&job].clone())
                 };
                 let (twin, fixed) = (compile(0)?, compile(1)?);
-                if !add_users(&mut changes, tree, &graft::changed_constants(&twin, &fixed)) {
+                let constants = graft::changed_constants(&twin, &fixed);
+                if !trees.iter().any(|tree| add_users(&mut changes, tree, &constants)) {
                     return graft::graft(&jar, &twin, &fixed).map_err(|Mismatch { path, why }| {
                         let stem = path.strip_suffix(".class").and_then(|name| name.split('$').next());
                         PortError::NoTwin {

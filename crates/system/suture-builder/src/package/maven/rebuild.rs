@@ -1,5 +1,6 @@
 //! Builds a published jar with a change of its source.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -35,6 +36,8 @@ pub struct Rebuilder {
     pub sources: Sources,
     /// They join its libraries once its own source fails to compile. A POM may not name all that its jar uses.
     pub beside: Option<Beside>,
+    /// The running jar and the source of each sibling that a change may reach into, by its name.
+    siblings: BTreeMap<String, (Vec<u8>, PathBuf)>,
     compiler: Compiler,
     libraries: TempDir,
     /// The content that runs, if that is known. It is proven before the first build.
@@ -51,12 +54,21 @@ impl Rebuilder {
         Ok(Self {
             sources: Sources::new(coordinates)?,
             beside: None,
+            siblings: BTreeMap::new(),
             compiler,
             libraries,
             running,
             proven: None,
             test_libraries: None,
         })
+    }
+
+    /// Lets changes have files of the siblings in these sources, which must outlive all builds.
+    pub fn admit_siblings(&mut self, sources: &mut Sources) -> Result<(), BuildError> {
+        for sibling in &mut sources.siblings {
+            self.siblings.insert(sibling.running.file(), (sibling.jar(None)?, sibling.tree(None)?));
+        }
+        Ok(())
     }
 
     /// Where the old jar lies beside its libraries, after the first build.
@@ -105,14 +117,27 @@ impl Rebuilder {
     /// The builds with these changes, whose diff is `fix`.
     pub fn build(&mut self, changes: &Changes, fix: &[u8]) -> Result<Pair, BuildError> {
         let (tree, path, coordinates) = (self.sources.tree(None)?, self.path(), &self.sources.running);
-        let old = match &mut self.proven {
+        let old: &Vec<u8> = match &mut self.proven {
             Some(old) => old,
             none => none.insert(
                 coordinates
                     .as_running(&self.sources.libraries(self.libraries.path())?, self.running.as_deref())?,
             ),
         };
-        let mut new = self.compiler.rebuild((old, &path), &tree, changes);
+        let (mut trees, mut siblings) = (vec![tree], Vec::new());
+        for (name, (content, theirs)) in &self.siblings {
+            if changes.keys().any(|file| theirs.join(file).is_file() && !trees[0].join(file).is_file()) {
+                write(&self.libraries.path().join(name), content).map_err(failed())?;
+                trees.push(theirs.clone());
+                siblings.push(content.clone());
+            }
+        }
+        let joined =
+            (!siblings.is_empty()).then(|| suture_classes::siblings::join(old, &siblings, true)).transpose();
+        let joined = joined.map_err(|error| failed()(std::io::Error::other(error)))?;
+        let rebuild =
+            |compiler: &Compiler| compiler.rebuild((joined.as_ref().unwrap_or(old), &path), &trees, changes);
+        let mut new = rebuild(&self.compiler);
         let others = self.beside.take_if(|_| has_no_twin(&new)).map(|read| read()).unwrap_or_default();
         if !others.is_empty() {
             // These names sort last, so the libraries of the POM come first.
@@ -121,12 +146,12 @@ impl Rebuilder {
             {
                 write(&self.libraries.path().join(format!("~{at}.jar")), content).map_err(failed())?;
             }
-            new = self.compiler.rebuild((old, &path), &tree, changes);
+            new = rebuild(&self.compiler);
         }
         let mut version = self.compiler.version();
         // Some code comes out as it was published only with the compiler that its makers have used.
         for other in has_no_twin(&new).then(|| self.compiler.others()).into_iter().flatten() {
-            let result = other.rebuild((old, &path), &tree, changes);
+            let result = rebuild(&other);
             if !has_no_twin(&result) {
                 (new, version) = (result, other.version());
                 break;

@@ -26,6 +26,10 @@ pub struct Sources {
     resolved: BTreeMap<String, Result<String, String>>,
     /// Its POM with all that it inherits. It is empty if Maven can't tell.
     pom: OnceCell<String>,
+    /// Other artifacts of its project. Its jars and trees have their classes and Java files too.
+    pub(super) siblings: Vec<Self>,
+    /// The versions whose trees have got those files.
+    joined: BTreeSet<String>,
 }
 
 /// The range from a release to the end of its line.
@@ -55,7 +59,29 @@ impl Sources {
             directory: WorkDirectory::new(tempfile::tempdir().map_err(failed())?),
             resolved: BTreeMap::new(),
             pom: OnceCell::new(),
+            siblings: Vec::new(),
+            joined: BTreeSet::new(),
         })
+    }
+
+    /// The name of the artifact, without its group.
+    pub fn artifact(&self) -> &str {
+        &self.running.0[1]
+    }
+
+    /// The same artifact together with others of its group and version, unless one of them isn't published.
+    pub fn with_siblings(&self, artifacts: &BTreeSet<String>) -> Result<Self, BuildError> {
+        let ([group, _, version], mut all) = (&self.running.0, Self::new(self.running.clone())?);
+        for name in artifacts.iter().map(|artifact| format!("{group}:{artifact}:{version}")) {
+            let unknown = || self.running.missing(version, format!("{name} is no name of Maven"));
+            all.siblings.push(Self::new(Coordinates::parse(&name).ok_or_else(unknown)?)?);
+        }
+        all.tree(None).map(|_| all)
+    }
+
+    /// Whether a file name is that of a jar of a sibling.
+    pub fn is_sibling(&self, file: &str, version: &str) -> bool {
+        self.siblings.iter().any(|own| own.running.in_version(version).is_ok_and(|own| own.file() == file))
     }
 
     /// Fetches in one run of Maven what a comparison with these releases needs. Each part that fails is tried again later.
@@ -92,13 +118,15 @@ impl Sources {
             .element(false)
     }
 
-    /// The release before this one, if both are of one line. Otherwise it need not be an ancestor.
+    /// The release before this one, if both are of one line, or each begins one. Otherwise it need not be an ancestor.
     pub fn previous(&mut self, release: &str) -> Result<Option<String>, BuildError> {
         let found = self.unpack(&self.before(self.running.in_version(release)?.version()))?;
         let numbers = |version: &str| version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
         let [before, after]: [Vec<u64>; 2] = [&found, release].map(numbers);
         // A pre-release may have the fix already.
-        let is_ancestor = before != after && before.get(..2) == after.get(..2);
+        let begins_line = |numbers: &[u64]| numbers.iter().skip(2).all(|number| *number == 0);
+        let shared = if begins_line(&before) && begins_line(&after) { 1 } else { 2 };
+        let is_ancestor = before != after && before.get(..shared) == after.get(..shared);
         Ok((is_ancestor || found == self.running.version()).then_some(found))
     }
 
@@ -115,7 +143,14 @@ impl Sources {
             copy_dependencies(&release.element(false), into)?
                 .map_err(|said| self.running.missing(release.version(), said))?;
         }
-        fs::read(into.join(release.file())).map_err(failed())
+        let own = fs::read(into.join(release.file())).map_err(failed())?;
+        let siblings =
+            self.siblings.iter().map(|sibling| sibling.jar(version)).collect::<Result<Vec<_>, _>>()?;
+        if siblings.is_empty() {
+            return Ok(own);
+        }
+        suture_classes::siblings::join(&own, &siblings, false)
+            .map_err(|error| failed()(std::io::Error::other(error)))
     }
 
     /// Returns the version, of which the last counts if `wanted` is a range.
@@ -243,7 +278,20 @@ fn repository(pom: &str) -> Option<String> {
 impl Upstream for Sources {
     fn tree(&mut self, version: Option<&str>) -> Result<PathBuf, BuildError> {
         let checked = self.running.in_version(version.unwrap_or(self.running.version()))?;
-        self.unpack(checked.version()).map(|version| self.directory.path().join(version))
+        let version = self.unpack(checked.version())?;
+        let tree = self.directory.path().join(&version);
+        for sibling in self.siblings.iter_mut().filter(|_| !self.joined.contains(&version)) {
+            let theirs = sibling.tree(Some(&version))?;
+            for file in
+                files(&theirs).iter().filter(|file| super::javac::is_java(file) && !tree.join(file).exists())
+            {
+                fs::read(theirs.join(file))
+                    .and_then(|text| write(&tree.join(file), &text))
+                    .map_err(failed())?;
+            }
+        }
+        self.joined.insert(version);
+        Ok(tree)
     }
 
     /// Documents, and files that only state the version, are left out.
