@@ -45,18 +45,13 @@ pub fn compare(input: Input<'_>, options: &Options) -> Result<Comparison, (usize
     /// A deferred class may need others, such as its subclasses.
     const ROUNDS_MAX: usize = 3;
     let mut deferred = Deferred::new();
-    let (plain, classes) = compare_without(input, options, &deferred)?;
-    let mut refusals = plain.report.refusals.clone();
+    let (mut last, classes) = compare_without(input, options, &deferred)?;
     for _ in 0..ROUNDS_MAX {
-        if !options.on_load || refusals.is_empty() || !on_load::defer(&mut deferred, &refusals, &classes) {
-            break;
-        }
-        match compare_without(input, options, &deferred)?.0 {
-            Comparison { delta: None, report } => refusals = report.refusals,
-            comparison => return Ok(comparison),
+        if options.on_load && on_load::defer(&mut deferred, &last.report.refusals, &classes) {
+            last = compare_without(input, options, &deferred)?.0;
         }
     }
-    Ok(plain)
+    Ok(last)
 }
 
 /// Also returns the names of the old classes.

@@ -25,23 +25,20 @@ fn enclosing(class: &str) -> impl Iterator<Item = &str> {
     [class].into_iter().chain(class.rmatch_indices('$').map(|(end, _)| &class[..end]))
 }
 
-/// Adds the classes of these refusals. Returns false if one is about no class, or about one that is deferred already.
+/// Adds the classes of these refusals, and returns whether any is new.
 pub(crate) fn defer(deferred: &mut Deferred, refusals: &[Refusal], classes: &BTreeSet<String>) -> bool {
-    let mut more = Deferred::new();
+    let before = deferred.len();
     for Refusal { symbol, message, .. } in refusals {
         let path = symbol.split('(').next().unwrap_or_default().replace('.', "/");
         let owners = path.rsplit_once('/').map(|(owner, _)| owner).into_iter().chain([&*path]);
         // The numbers of the others change with the class around them.
         let is_named = |name: &&str| !name.split('$').skip(1).any(|part| part.starts_with(char::is_numeric));
-        match owners.flat_map(enclosing).filter(is_named).find(|name| classes.contains(*name)) {
-            Some(class) if !deferred.contains_key(class) => {
-                more.entry(class.to_owned()).or_insert_with(|| format!("`{symbol}`: {message}"));
-            }
-            _ => return false,
+        if let Some(class) = owners.flat_map(enclosing).filter(is_named).find(|name| classes.contains(*name))
+        {
+            deferred.entry(class.to_owned()).or_insert_with(|| format!("`{symbol}`: {message}"));
         }
     }
-    deferred.append(&mut more);
-    true
+    deferred.len() > before
 }
 
 /// The deferred classes and those nested in them, as far as they change.

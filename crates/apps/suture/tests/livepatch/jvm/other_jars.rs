@@ -134,9 +134,9 @@ fn a_new_override_of_the_method_of_another_jar_goes_live() {
         done(&pair, &["revert"], &target);
         assert_eq!(target.ask("Strict"), "open open");
     }
-    // The loader of the other jar can't see the override.
-    let mut target = start_with(INSTALLED, &pair, "old/core.jar");
-    assert_eq!([target.ask("load core.Base"), target.ask("old/lib.jar")], ["load", "old/lib.jar"]);
+    // A second loader of the other jar can't see the override.
+    let mut target = start_with(INSTALLED, &pair, "old/lib.jar:old/core.jar");
+    assert_eq!([target.ask("loader old/core.jar"), target.ask("load core.Base")], ["loader", "load"]);
     refused(&pair, &["apply"], &target, "unresolved-symbol", "lib.Strict");
 }
 
