@@ -283,12 +283,15 @@ impl Ports for JarFixes {
         };
         let mut names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
         // Many sources give one jar.
-        let key =
-            (tests[0].suite, Jar::open(jar.as_slice(), jar.len() as u64).map(|own| own.build_id()).ok());
+        let open = Jar::open(jar.as_slice(), jar.len() as u64).ok();
+        let key = (tests[0].suite, open.as_ref().map(Jar::build_id));
         let known = self.outcomes.entry(key).or_default();
         names.retain(|name| known.get(*name).is_none_or(|outcome| *outcome == not_run(NO_TIME)));
         if !names.is_empty() {
-            known.extend(self.rebuilder.test(&jar, &self.suites[tests[0].suite], &names, deadline)?);
+            let owner = self.fixes.iter().find(|fix| fix.tests.contains(tests[0]));
+            let added = owner.and_then(|fix| Some(fix.reference.as_ref().ok()?.lacked_by(open.as_ref()?)));
+            let suite = (&self.suites[tests[0].suite], &added.unwrap_or_default());
+            known.extend(self.rebuilder.test(&jar, suite, &names, deadline)?);
         }
         Ok(known.clone())
     }

@@ -111,9 +111,10 @@ impl<'a> Port<'a> {
         let mut outcome = Err(PortError::Unreleased { origin, version: fixed.to_owned() }.into());
         for commit in inside.iter().chain(&outside) {
             let fetched = git.fetch(commit)?;
-            let tests = fetched.tests(&[&self.running]);
+            let mut tests = fetched.tests(&[&self.running]);
             if !inside.contains(commit) {
                 self.merge = PLAIN;
+                tests.retain(|test| self.tests.iter().all(|known| known.path != test.path));
             }
             match self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed) {
                 Err(error) if inside.contains(commit) => return Err(error),

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use suture_advisory::incoming::{FixLocation, mentions};
+use suture_classes::jar::Jar;
 use suture_classes::reach::{Ids, Methods, Outlines};
 
 use crate::judge::Doubt;
@@ -86,12 +87,26 @@ impl Reference {
         near.iter().map(|id| self.fixed.file(id).into()).chain(port.keys().cloned()).collect()
     }
 
+    /// The source files that upstream has added since the running version.
+    fn new_files(&self) -> BTreeSet<&str> {
+        let mut all = &self.fixed.files() - &self.running.files();
+        all.retain(|file| suture_advisory::recipe::is_inner_path(file));
+        all
+    }
+
+    /// Those of them that a jar lacks. Later tests may use them.
+    pub(super) fn lacked_by(&self, jar: &Jar<&[u8]>) -> Changes {
+        let files = self.new_files().into_iter().map(PathBuf::from);
+        differing(
+            &self.trees,
+            files.filter(|file| jar.summary(&file.with_extension("class").to_string_lossy()).is_none()),
+        )
+    }
+
     /// A port with the files that it names, if upstream has added them since the running version.
     pub(super) fn with_new_files(&self, mut port: Changes) -> Changes {
-        let mut new = &self.fixed.files() - &self.running.files();
-        new.retain(|file| {
-            suture_advisory::recipe::is_inner_path(file) && !port.contains_key(Path::new(file))
-        });
+        let mut new = self.new_files();
+        new.retain(|file| !port.contains_key(Path::new(file)));
         let mut texts: Vec<_> = port.values().filter_map(|[_, text]| text.clone()).collect();
         while let Some(text) = texts.pop() {
             let text = String::from_utf8_lossy(&text);

@@ -14,13 +14,13 @@ public class Answer ${3:+extends $3} {
 }
 END
 }
-# Usage: test_of METHOD   It lies where Ant's projects have their tests, and reads a file from there.
+# Usage: test_of METHOD   It lies where Ant's projects have their tests, reads a file from there, and uses a class that 1.0.0 lacks.
 test_of() {
   mkdir -p upstream/test
   echo "import java.nio.file.*;
 public class Test$1 {
   @org.junit.jupiter.api.Test
-  public void isNew() throws Exception { assert Answer.$1().equals(Files.readString(Path.of(\"test/word\"))); }
+  public void isNew() throws Exception { assert Answer.$1().equals(Files.readString(Path.of(Later.FILE))); }
 }" > "upstream/test/Test$1.java"
   printf new > upstream/test/word
 }
@@ -36,6 +36,8 @@ code '"old"' old | maven_release 1.0.0
 java_daemon
 junit
 echo '<project><scm><connection>scm:git:https://example.org/upstream</connection></scm></project>' > repository/effective.xml
+echo 'class Later { static String FILE = "test/word"; }' > Later.java
+MORE=Later.java
 # The fix conflicts without this change. The new superclass keeps each whole release from going live.
 release 1.0.1 '"OLD".toLowerCase()' old
 test_of first

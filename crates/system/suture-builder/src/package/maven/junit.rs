@@ -10,8 +10,7 @@ use suture_classes::jar::Jar;
 
 use super::javac::{Compiler, copy_libraries, first_error};
 use super::sources::write;
-use crate::changes::TestFile;
-use crate::changes::java_tests;
+use crate::changes::{Changes, TestFile, java_tests};
 use crate::error::BuildError;
 use crate::package::watched;
 use crate::sandbox::{Mount, files};
@@ -73,7 +72,7 @@ pub fn changed_tests(file: &TestFile) -> Option<(String, Vec<String>)> {
 pub(super) fn run(
     compiler: &Compiler,
     jar: &Path,
-    file: &TestFile,
+    (file, added): (&TestFile, &Changes),
     names: &[&str],
     deadline: Instant,
 ) -> Result<Outcomes, BuildError> {
@@ -82,7 +81,7 @@ pub(super) fn run(
         let failed = || BuildError::doing("running the tests");
         let scratch = tempfile::tempdir().map_err(failed())?;
         let (work, mut sandbox) = (scratch.path().join("work"), compiler.sandbox());
-        let (root, libraries) = lay_out(file, jar, &work).map_err(failed())?;
+        let (root, libraries) = lay_out((file, added), jar, &work).map_err(failed())?;
         test_run::provide(&mut sandbox, &work).map_err(failed())?;
         sandbox.mount(
             "/tmp/classes",
@@ -99,7 +98,7 @@ pub(super) fn run(
             ),
         );
         let script = format!(
-            "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {} {}",
+            "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {}:/tmp/work/added {}",
             QUICK_START.replace(' ', " -J"),
             quoted(&sources),
             quoted(&Path::new(SOURCE).join(&file.path))
@@ -128,7 +127,7 @@ pub(super) fn run(
 }
 
 /// Fills `work`. Returns the directory of the tests as the sandbox sees it, and the class path of the jars.
-fn lay_out(file: &TestFile, jar: &Path, work: &Path) -> io::Result<(PathBuf, String)> {
+fn lay_out((file, added): (&TestFile, &Changes), jar: &Path, work: &Path) -> io::Result<(PathBuf, String)> {
     files::directory(suture_os::files::directory_of(work), 0o700)?;
     let (source, root) = (work.join("source"), java_tests(&file.path).unwrap_or(Path::new("")));
     if let Some(archive) = file.archive.as_deref() {
@@ -139,6 +138,9 @@ fn lay_out(file: &TestFile, jar: &Path, work: &Path) -> io::Result<(PathBuf, Str
         for name in archive.names().filter(|name| is_inner_path(name)).filter(is_needed) {
             write(&source.join(name), &archive.read(name).map_err(io::Error::other)?)?;
         }
+    }
+    for (path, [_, text]) in added {
+        write(&work.join("added").join(path), text.as_deref().unwrap_or_default())?;
     }
     write(&source.join(&file.path), file.sides[1].as_deref().unwrap_or_default())?;
     Ok((Path::new(SOURCE).join(root), copy_libraries(jar, work)?))

@@ -93,11 +93,11 @@ impl Rebuilder {
         Ok(Jars::new(self.build(&changes, fix)?, self.path(), self.libraries))
     }
 
-    /// Runs tests of one file on a jar with this content.
+    /// Runs tests of one file on a jar with this content. They may use the new source files that come with it.
     pub fn test(
         &mut self,
         content: &[u8],
-        file: &TestFile,
+        suite: (&TestFile, &Changes),
         names: &[&str],
         deadline: Instant,
     ) -> Result<Outcomes, BuildError> {
@@ -111,7 +111,7 @@ impl Rebuilder {
         };
         let path = libraries.path().join(self.sources.running.file());
         fs::write(&path, content).map_err(failed())?;
-        junit::run(&self.compiler, &path, file, names, deadline)
+        junit::run(&self.compiler, &path, suite, names, deadline)
     }
 
     /// The builds with these changes, whose diff is `fix`.
