@@ -204,13 +204,13 @@ pub(crate) fn is_signature(path: &str) -> bool {
     path.starts_with("META-INF/") && SIGNATURES.iter().any(|end| path.ends_with(end))
 }
 
+/// Where a jar that was joined with its siblings has their old jars.
+pub(crate) const SIBLINGS: &str = "META-INF/suture/siblings/";
+
 /// Whether a file only describes or signs its jar.
 pub fn is_description(path: &str) -> bool {
     let is_about_jar = path
         .strip_prefix("META-INF/")
         .is_some_and(|name| ABOUT_JAR.iter().any(|start| name.starts_with(start)));
-    is_about_jar
-        || path.starts_with(crate::siblings::DIRECTORY)
-        || is_signature(path)
-        || path.ends_with("-info.class")
+    is_about_jar || path.starts_with(SIBLINGS) || is_signature(path) || path.ends_with("-info.class")
 }

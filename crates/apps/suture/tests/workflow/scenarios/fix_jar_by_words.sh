@@ -37,7 +37,7 @@ java_daemon
 junit
 echo '<project><scm><connection>scm:git:https://example.org/upstream</connection></scm></project>' > repository/effective.xml
 echo 'class Later { static String FILE = "test/word"; }' > Later.java
-MORE=Later.java
+export MORE=Later.java
 # The fix conflicts without this change. The new superclass keeps each whole release from going live.
 release 1.0.1 '"OLD".toLowerCase()' old
 test_of first
