@@ -14,6 +14,7 @@ use suture_delta::model::{BuildKind, BuildRef, Range};
 use suture_delta::report::Verdict;
 use suture_text::page::listed;
 
+use crate::caches::Hook;
 use crate::contents::{self, Contents};
 use crate::findings::{Findings, RESTART};
 use crate::jar::{Jar, JarError, is_class, on_class_path};
@@ -112,7 +113,7 @@ fn compare_without(
     let mut initialisers =
         shapes::check(&versions, releases[0].as_deref().zip(releases[1].as_deref()), &mut findings);
     initialisers.extend(on_load.names().cloned());
-    let plan = Plan {
+    let mut plan = Plan {
         versions: &versions,
         options,
         suffix: &suffix,
@@ -122,12 +123,14 @@ fn compare_without(
         initialisers,
         starts: fields::starts(&versions, &mut findings),
         messages: resources::carry([&old_jar, &new_jar], &versions, &mut findings),
+        hooks: Hook::all(&versions),
     };
     forwarding::admit_foreign(&plan.forwarded, &mut foreign, &mut findings);
     coroutines::check(&versions, &mut findings);
     removed::check(&versions, &mut findings);
     linkage::check([&old_jar, &new_jar], &versions, &mut findings);
-    let results = state::check(&versions, &plan.starts, &mut findings);
+    let results = state::check(&versions, &plan.starts, &mut plan.hooks, &mut findings);
+    plan.hooks.retain(|hook| hook.is_needed);
     let mut lowered = lower::lower(&plan, &mut findings);
     on_load.complete(&versions, &mut lowered).map_err(unwritable)?;
     stacking::cover_bases(&versions, &builds[0], &mut lowered, &mut findings);

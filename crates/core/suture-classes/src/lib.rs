@@ -16,6 +16,7 @@
 #![forbid(unsafe_code)]
 
 pub mod added;
+mod caches;
 mod calls;
 pub mod class_path;
 mod closed_jar;

@@ -5,6 +5,7 @@ mod companion;
 mod constructors;
 mod plan;
 mod references;
+mod replacements;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -34,11 +35,20 @@ pub(crate) fn lower(plan: &Plan<'_>, findings: &mut Findings<'_>) -> Lowered {
     let (versions, suffix, mut lowered) = (plan.versions, plan.suffix, Lowered::default());
     for class in versions.new.values() {
         let mut bridges = Bridges::new(&class.name, suffix);
-        let mut site = Site { plan, class, is_moved: false, copies: Vec::new(), bridges: &mut bridges };
+        let mut site = Site {
+            plan,
+            class,
+            is_moved: false,
+            copies: Vec::new(),
+            method: String::new(),
+            bridges: &mut bridges,
+        };
         let done = match versions.old.get(&class.name) {
             Some(old) => host(old, &mut site, &mut lowered, findings),
             None => newcomer(&mut site).and_then(|file| lowered.add(file)),
         };
+        let mut hooks = plan.hooks.iter().filter(|hook| hook.caches[0].owner == class.name);
+        let done = done.and_then(|()| hooks.try_for_each(|hook| lowered.add(replacements::of(plan, hook)?)));
         if let Err(Error(why)) =
             done.and_then(|()| bridges.finish()?.into_iter().try_for_each(|file| lowered.add(file)))
         {

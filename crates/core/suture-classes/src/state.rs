@@ -30,19 +30,25 @@ pub(crate) use self::callers::SECTION;
 use self::effects::Analysis;
 pub(crate) use self::idioms::is_logging;
 use self::program::Program;
+use crate::caches::Hook;
 use crate::fields::Starts;
 use crate::findings::Findings;
 use crate::names::{self, INITIALISER};
 use crate::versions::Versions;
 
-/// Returns the section [`SECTION`].
-pub(crate) fn check(versions: &Versions<'_>, starts: &Starts, findings: &mut Findings<'_>) -> Vec<u8> {
+/// Returns the section [`SECTION`], and marks the hooks that the fix needs.
+pub(crate) fn check(
+    versions: &Versions<'_>,
+    starts: &Starts,
+    hooks: &mut [Hook],
+    findings: &mut Findings<'_>,
+) -> Vec<u8> {
     let program = Program::of(versions);
     new_fields::check(&Analysis::new(&program), starts, findings);
     counts::check(&program, findings);
     copies::check(&program, findings);
     let mut analysis = Analysis::new(&program);
-    let search = results::check(&mut analysis, findings);
+    let search = results::check(&mut analysis, hooks, findings);
     callers::section(&analysis, &search, findings)
 }
 

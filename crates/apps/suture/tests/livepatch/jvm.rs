@@ -1,5 +1,6 @@
 //! Patches jars in running JVMs. The fixed jar in a JVM of its own tells what each answer must be.
 
+mod caches;
 mod conditions;
 mod neighbours;
 mod old_code;

@@ -6,6 +6,7 @@ use suture_change::Options;
 use suture_classfile::access::{ABSTRACT, FINAL, PRIVATE, STATIC};
 use suture_classfile::{Class, Method};
 
+use crate::caches::Hook;
 use crate::fields::Starts;
 use crate::forwarding::Forwarded;
 use crate::moved_steps::Copied;
@@ -27,6 +28,8 @@ pub(crate) struct Plan<'p> {
     pub(crate) initialisers: BTreeSet<String>,
     pub(crate) starts: Starts,
     pub(crate) messages: Messages,
+    /// Those of the caches whose entries the fix changes.
+    pub(crate) hooks: Vec<Hook>,
 }
 
 impl Plan<'_> {

@@ -9,8 +9,8 @@ use suture_classfile::opcode::{
 use suture_classfile::{Class, Code, Error, Instruction, Member, Method, Type, Value};
 
 use super::bridges::{Bridges, with_receiver};
-use super::constructors;
 use super::plan::{Plan, SHORTCUT};
+use super::{constructors, replacements};
 use crate::fields::zero;
 use crate::names::{self, CONSTRUCTOR, OBJECT, package};
 use crate::resources;
@@ -25,6 +25,8 @@ pub(super) struct Site<'s> {
     pub(super) is_moved: bool,
     /// The methods whose copies in their companions it calls.
     pub(super) copies: Vec<[String; 3]>,
+    /// The name of the method, if the code is a whole body.
+    pub(super) method: String,
     pub(super) bridges: &'s mut Bridges,
 }
 
@@ -32,8 +34,10 @@ impl Site<'_> {
     /// Lowers `code` as the body of a method.
     pub(super) fn lower_body(&mut self, method: &Method, code: &Code) -> Result<Code, Error> {
         self.copies = self.plan.copies_for(&self.class.name, method);
+        self.method.clone_from(&method.name);
         let lowered = self.lower(code);
         self.copies.clear();
+        self.method.clear();
         lowered
     }
 
@@ -71,6 +75,9 @@ impl Site<'_> {
                         lowered.stack_slots = lowered.stack_slots.max(code.stack_slots.saturating_add(3));
                     }
                     list
+                }
+                Instruction::Member(opcode @ (GETFIELD | GETSTATIC), member) => {
+                    [vec![self.member(*opcode, member)?], replacements::after_read(self, member)].concat()
                 }
                 Instruction::Member(opcode, member) => vec![self.member(*opcode, member)?],
                 Instruction::Type(NEW, class) => {

@@ -145,7 +145,7 @@ impl<'d> ChangedResults<'d> {
             let why = "would give another result, so live sets and maps would no longer find their elements";
             findings.refuse_if(vec![Fact::Objects(shown(class))], &names::member(class, name), why);
         }
-        results::describe(&program, &search, &mut findings);
+        results::describe(&program, &search, &mut [], &mut findings);
         (findings.take_conditions(), entries(&analysis, &search, &findings, true))
     }
 }

@@ -15,6 +15,7 @@ use super::null_fields::{dereferenced, is_first_set_by};
 use super::products::{class_of, copies, has_input, is_accessor, is_supplier, products_of, returns};
 use super::program::{Id, Program, Side, id, key};
 use super::{callbacks, idioms, rounds};
+use crate::caches::Hook;
 use crate::findings::Findings;
 use crate::initialiser::decision;
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
@@ -62,7 +63,11 @@ pub(super) struct Search<'p> {
     dereferences: BTreeMap<Id<'p>, BTreeSet<Id<'p>>>,
 }
 
-pub(super) fn check<'p>(analysis: &mut Analysis<'_, 'p>, findings: &mut Findings<'_>) -> Search<'p> {
+pub(super) fn check<'p>(
+    analysis: &mut Analysis<'_, 'p>,
+    hooks: &mut [Hook],
+    findings: &mut Findings<'_>,
+) -> Search<'p> {
     let program = analysis.program;
     let search = follow(analysis, changed_methods(program).into_iter().map(|method| (method, 0)).collect());
     for [class, name, _] in &search.placing {
@@ -74,7 +79,7 @@ pub(super) fn check<'p>(analysis: &mut Analysis<'_, 'p>, findings: &mut Findings
             message,
         );
     }
-    describe(program, &search, findings);
+    describe(program, &search, hooks, findings);
     search
 }
 
@@ -169,7 +174,12 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
 }
 
 /// Turns the stored results into conditions.
-pub(super) fn describe(program: &Program<'_>, search: &Search<'_>, findings: &mut Findings<'_>) {
+pub(super) fn describe(
+    program: &Program<'_>,
+    search: &Search<'_>,
+    hooks: &mut [Hook],
+    findings: &mut Findings<'_>,
+) {
     let lacks_input =
         |id: Id<'_>| id[2].starts_with("()") && !program.method(Side::New, id).is_some_and(has_input);
     for &(cause @ [class, name, descriptor], last) in &search.unfinished {
@@ -222,15 +232,20 @@ pub(super) fn describe(program: &Program<'_>, search: &Search<'_>, findings: &mu
             findings.refuse_if(Vec::new(), &symbol, &why);
             continue;
         }
-        match dereferencer {
-            Some([class, name, _]) => {
+        let place = field.map(|[class, name, _]| [class, name]);
+        match (
+            dereferencer,
+            hooks.iter_mut().find(|hook| hook.covers(program.versions, cause[0], holder, place)),
+        ) {
+            (Some([class, name, _]), _) => {
                 let why = format!(
                     "has set {state}{through}, and the new {} would misread the old value",
                     names::member(class, name)
                 );
                 findings.refuse_if(facts, &symbol, &why);
             }
-            None => findings.expose_if(facts, &symbol, &format!("sets up {state}{through}")),
+            (None, Some(hook)) => hook.take([cause[0], cause[1]], findings),
+            (None, None) => findings.expose_if(facts, &symbol, &format!("sets up {state}{through}")),
         }
     }
 }

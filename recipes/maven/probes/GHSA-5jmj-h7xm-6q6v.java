@@ -14,7 +14,9 @@ class Probe extends Host {
     public User user;
   }
 
-  User read(String field) throws Exception { return new ObjectMapper().readValue("{\"user\": {\"" + field + "\": 9}}", Form.class).user; }
+  final ObjectMapper mapper = new ObjectMapper();
+
+  User read(String field) throws Exception { return mapper.readValue("{\"user\": {\"" + field + "\": 9}}", Form.class).user; }
 
   boolean serves() throws Exception { return read("AGE").age == 9; }
 
