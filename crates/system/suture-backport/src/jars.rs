@@ -65,11 +65,17 @@ impl JarFixes {
         on_step(&format!("fetching the sources of {coordinates}"));
         let mut rebuilder = Rebuilder::new(coordinates, running)?;
         rebuilder.beside = Some(beside);
+        let mut locations = locations.to_vec();
+        for FixLocation { version, release, .. } in &mut locations {
+            for name in release.iter_mut().chain([version]) {
+                *name = rebuilder.sources.published_name(name)?;
+            }
+        }
         rebuilder
             .sources
             .prefetch(locations.iter().map(|fix| fix.release.as_ref().unwrap_or(&fix.version)))?;
         let (mut finder, mut options, mut fixes) = (Finder::default(), Vec::new(), Vec::new());
-        for location in locations {
+        for location in &locations {
             let (mut fix, ports) = finder.find(location, &mut rebuilder.sources, on_step)?;
             fix.joined.iter_mut().try_for_each(|(sources, _)| rebuilder.admit_siblings(sources))?;
             options.push(
@@ -83,7 +89,7 @@ impl JarFixes {
         Ok(Self {
             rebuilder,
             merges,
-            locations: locations.to_vec(),
+            locations,
             candidates,
             fixes,
             suites,

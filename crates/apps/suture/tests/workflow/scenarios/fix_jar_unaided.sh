@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fixes of a jar without a recipe, despite stamps, a new layout of the source, an undeclared library and a changed field.
+# Fixes of a jar without a recipe, despite stamps, a new layout of the source, an undeclared library, an internal class of the JDK and a changed field.
 . "$(dirname "$0")/../machine.sh"
 
 # Usage: code LAYOUT ANSWER [FIELD [MODE]]
@@ -14,6 +14,8 @@ public class Answer {
     public String toString() { return "${3:-count}" + ${3:-count}; }
   }
 
+  sun.nio.ch.DirectBuffer buffer;
+
   static String first($1) {
     return Words.of("$2");
   }
@@ -27,7 +29,7 @@ END
 }
 # Usage: release VERSION < SOURCE   Its jar also has a stamp and a licence, which the sources lack.
 release() {
-  maven_release "$1"
+  JDK_JAVAC_OPTIONS='--add-exports java.base/sun.nio.ch=ALL-UNNAMED' maven_release "$1"
   echo "AnswerVersion=$1" | tee version.properties > license.txt
   zip --quiet "repository/answer-$1.jar" version.properties license.txt
 }

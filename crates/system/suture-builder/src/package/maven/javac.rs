@@ -174,7 +174,11 @@ impl Compiler {
         let mut command = sandbox.shell(&script).map_err(failed())?;
         let output = watched(&mut |_| (), |watch, _| tool::output(watch, &mut command))?;
         if !output.status.success() {
-            let (file, said) = first_error(&String::from_utf8_lossy(&output.stderr), &list[0]);
+            let log = String::from_utf8_lossy(&output.stderr);
+            if let Some(wider) = with_exports(language, &log) {
+                return self.compile(changes, side, &wider, jar);
+            }
+            let (file, said) = first_error(&log, &list[0]);
             return Err(if side == 0 {
                 PortError::NoTwin { file, why: said }
             } else {
@@ -188,6 +192,24 @@ impl Compiler {
         }
         Ok(made)
     }
+}
+
+/// The options with the JDK's internal packages that the compiler has missed, if there are any new ones. `--release` allows none.
+fn with_exports(language: &str, log: &str) -> Option<String> {
+    const PACKAGES_MAX: usize = 20;
+    let option = |line: &str| {
+        let (package, rest) = line.trim().strip_prefix("(package ")?.split_once(" is declared in module ")?;
+        let module = rest.split_once(", which does not export it")?.0;
+        let is_name = |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.');
+        [package, module]
+            .iter()
+            .all(is_name)
+            .then(|| format!(" --add-exports {module}/{package}=ALL-UNNAMED"))
+    };
+    let new: BTreeSet<_> = log.lines().filter_map(option).filter(|own| !language.contains(own)).collect();
+    let is_possible =
+        !language.starts_with("--release") && language.matches("--add-exports").count() < PACKAGES_MAX;
+    (is_possible && !new.is_empty()).then(|| language.to_owned() + &String::from_iter(new))
 }
 
 /// Returns the class path, in which the jar itself comes first.

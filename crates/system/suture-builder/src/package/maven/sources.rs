@@ -106,6 +106,26 @@ impl Sources {
         Ok(())
     }
 
+    /// The published name of a release. Advisories often leave out a suffix, such as that of Jetty's `9.4.56.v20240826`.
+    pub fn published_name(&mut self, release: &str) -> Result<String, BuildError> {
+        let suffix = |version: &str| {
+            version
+                .trim_start_matches(|c: char| c.is_ascii_digit() || c == '.')
+                .chars()
+                .take(2)
+                .collect::<String>()
+        };
+        let kind = suffix(self.running.version()).replace(|c: char| c.is_ascii_digit(), "");
+        if kind.is_empty() || !suffix(release).is_empty() || self.running.in_version(release).is_err() {
+            return Ok(release.to_owned());
+        }
+        match self.unpack(&format!("[{release},{release}.1)")) {
+            Ok(found) if found.starts_with(release) && suffix(&found).starts_with(&kind) => Ok(found),
+            Err(error @ BuildError::Interrupted { .. }) => Err(error),
+            _ => Ok(release.to_owned()),
+        }
+    }
+
     /// The range from the running version up to a release.
     fn before(&self, release: &str) -> String {
         format!("[{},{release})", self.running.version())
@@ -351,6 +371,15 @@ mod tests {
             ["svn:https://example.org/b", "git:file:///etc", "git:https://a/../b"].map(read),
             [None, None, None]
         );
+    }
+
+    #[test]
+    fn a_release_gets_the_suffix_that_maven_has_published() {
+        let running = Coordinates::parse("org.eclipse.jetty:jetty-io:9.4.53.v20231009").unwrap();
+        let mut sources = Sources::new(running).unwrap();
+        let names =
+            ["9.4.56", "9.4.55.v20240627", "9.4.999"].map(|name| sources.published_name(name).unwrap());
+        assert_eq!(names, ["9.4.56.v20240826", "9.4.55.v20240627", "9.4.999"]);
     }
 
     #[test]
