@@ -3,7 +3,7 @@
 //! A hook doesn't empty a cache. The patched code reads a *replacement* instead, which is empty at first. That needs no
 //! search of the heap, and the old code finds its own entries again after a revert.
 
-use suture_classfile::shown;
+use suture_classfile::{Class, shown};
 use suture_delta::jvm::Fact;
 
 use crate::findings::Findings;
@@ -13,12 +13,14 @@ use crate::versions::Versions;
 /// What Suture knows about one library. Each name is relative to its `package`.
 struct Model {
     package: &'static str,
+    /// The beginnings of the classes that compute entries. The search for old results has bounds, so each change of one counts.
+    sources: &'static [&'static str],
     /// The class and the name of each field that always has a cache. A missing entry must cost nothing but time.
     caches: &'static [[&'static str; 2]],
     /// The class and the name of a field that may have one entry, and the method that looks it up if the field is null.
     shortcuts: &'static [[&'static str; 3]],
-    /// The class and the name of each field that the library empties before a call ends.
-    scratch: &'static [[&'static str; 2]],
+    /// The class and the name of each field that leads only to these caches, or that is emptied before a call ends.
+    harmless: &'static [[&'static str; 2]],
     /// The types whose objects outlive a call only in these caches, or in one of the `keepers`.
     contents: &'static [&'static str],
     keepers: &'static [&'static str],
@@ -37,6 +39,7 @@ const LRU_SIZES: [i16; 2] = [64, 4000];
 const MODELS: [Model; 4] = [
     Model {
         package: "com/fasterxml/jackson/databind/",
+        sources: &[""],
         caches: &[
             ["ObjectMapper", "_rootDeserializers"],
             ["ObjectReader", "_rootDeserializers"],
@@ -48,7 +51,12 @@ const MODELS: [Model; 4] = [
             ["ObjectReader", "_rootDeserializer", "_findRootDeserializer"],
             ["ObjectWriter$Prefetch", "valueSerializer", "serialize"],
         ],
-        scratch: &[["deser/DeserializerCache", "_incompleteDeserializers"]],
+        harmless: &[
+            ["DeserializationContext", "_cache"],
+            ["SerializerProvider", "_serializerCache"],
+            ["SerializerProvider", "_knownSerializers"],
+            ["deser/DeserializerCache", "_incompleteDeserializers"],
+        ],
         contents: &[
             "BeanDescription",
             "deser/AbstractDeserializer",
@@ -72,30 +80,37 @@ const MODELS: [Model; 4] = [
     },
     Model {
         package: "org/apache/catalina/webresources/",
+        sources: &[""],
         caches: &[["Cache", "resourceCache"], ["Cache", "size"]],
         shortcuts: &[],
-        scratch: &[],
+        harmless: &[],
         contents: &["CachedResource"],
         keepers: &[],
         map: CONCURRENT_MAP,
     },
     Model {
         package: "org/springframework/beans/",
+        sources: &[
+            "CachedIntrospectionResults",
+            "GenericTypeAwarePropertyDescriptor",
+            "PropertyDescriptorUtils",
+        ],
         caches: &[
             ["CachedIntrospectionResults", "strongClassCache"],
             ["CachedIntrospectionResults", "softClassCache"],
         ],
         shortcuts: &[],
-        scratch: &[],
+        harmless: &[],
         contents: &["CachedIntrospectionResults", "GenericTypeAwarePropertyDescriptor", "PropertyMatches"],
         keepers: &["BeanWrapperImpl"],
         map: SOFT_MAP,
     },
     Model {
         package: "org/springframework/util/",
+        sources: &["AntPathMatcher"],
         caches: &[["AntPathMatcher", "tokenizedPatternCache"], ["AntPathMatcher", "stringMatcherCache"]],
         shortcuts: &[],
-        scratch: &[],
+        harmless: &[],
         contents: &["AntPathMatcher$AntPathStringMatcher"],
         keepers: &[],
         map: SOFT_MAP,
@@ -115,8 +130,8 @@ pub(crate) struct Cache {
 pub(crate) struct Hook {
     model: &'static Model,
     pub(crate) caches: Vec<Cache>,
-    /// Whether the fix changes what the caches hold.
-    pub(crate) is_needed: bool,
+    /// Whether the fix may change what the caches hold.
+    is_needed: bool,
 }
 
 impl Hook {
@@ -150,7 +165,12 @@ impl Hook {
             let (owner, replacement) = (owner.name.clone(), replacement.to_owned());
             Some(Cache { owner, field, descriptor, replacement, arguments })
         };
-        Some(Self { model, caches: model.caches.iter().map(cache).collect::<Option<_>>()?, is_needed: false })
+        let is_source = |class: &Class| {
+            let relative = class.name.strip_prefix(model.package);
+            relative.is_some_and(|name| model.sources.iter().any(|start| name.starts_with(start)))
+        };
+        let is_needed = versions.changed_pairs().any(|(class, _)| is_source(class));
+        Some(Self { model, caches: model.caches.iter().map(cache).collect::<Option<_>>()?, is_needed })
     }
 
     fn is(&self, class: &str, relative: &str) -> bool {
@@ -177,7 +197,7 @@ impl Hook {
     ) -> bool {
         let is_hooked = |[class, field]: [&str; 2]| {
             self.cache(class, field).is_some()
-                || self.model.scratch.iter().any(|own| self.is(class, own[0]) && own[1] == field)
+                || self.model.harmless.iter().any(|own| self.is(class, own[0]) && own[1] == field)
                 || self.model.shortcuts.iter().any(|own| self.is(class, own[0]) && own[1] == field)
         };
         let extends = |class: &str, is_meant: &dyn Fn(&str) -> bool| {
@@ -200,7 +220,13 @@ impl Hook {
             let why = format!("sets up what objects of {} use", names::class(&keeper));
             findings.expose_if(vec![Fact::Initialised(shown(class)), Fact::Objects(keeper)], &symbol, &why);
         }
-        let library = self.model.package.trim_end_matches('/').replace('/', ".");
-        findings.notes.insert(format!("the caches of {library} start empty for the patched code"));
+    }
+
+    /// Drops the hooks that the fix doesn't need, and notes the others in the report.
+    pub(crate) fn keep_needed(all: &mut Vec<Self>, findings: &mut Findings<'_>) {
+        all.retain(|hook| hook.is_needed);
+        for library in all.iter().map(|hook| names::class(hook.model.package.trim_end_matches('/'))) {
+            findings.notes.insert(format!("the caches of {library} start empty for the patched code"));
+        }
     }
 }

@@ -130,7 +130,7 @@ fn compare_without(
     removed::check(&versions, &mut findings);
     linkage::check([&old_jar, &new_jar], &versions, &mut findings);
     let results = state::check(&versions, &plan.starts, &mut plan.hooks, &mut findings);
-    plan.hooks.retain(|hook| hook.is_needed);
+    Hook::keep_needed(&mut plan.hooks, &mut findings);
     let mut lowered = lower::lower(&plan, &mut findings);
     on_load.complete(&versions, &mut lowered).map_err(unwritable)?;
     stacking::cover_bases(&versions, &builds[0], &mut lowered, &mut findings);

@@ -11,6 +11,7 @@ mod copies;
 mod counts;
 mod effects;
 mod flow;
+mod holders;
 mod idioms;
 mod new_fields;
 mod null_fields;

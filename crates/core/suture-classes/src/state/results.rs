@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_classfile::access::{PRIVATE, STATIC};
 use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{GETFIELD, GETSTATIC, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Instruction, Method, shown};
 use suture_delta::RefusalCode::TypeLayoutChanged;
 use suture_delta::jvm::Fact;
 
-use super::effects::{Analysis, Cause, Change, Effects, Location, Root, Trace};
+use super::effects::{Analysis, Cause, Change, Effects, Root, Trace};
 use super::flow::Flow;
+use super::holders::{holders_of, is_setting, is_setup};
 use super::null_fields::{dereferenced, is_first_set_by};
-use super::products::{class_of, copies, has_input, is_accessor, is_supplier, products_of, returns};
+use super::products::{class_of, has_input, is_supplier, products_of, returns};
 use super::program::{Id, Program, Side, id, key};
 use super::{callbacks, idioms, rounds};
 use crate::caches::Hook;
@@ -30,7 +30,7 @@ const ROUNDS_MAX: usize = 64;
 const CHECK_DEPTH: usize = 4;
 /// The same for the rules that rest on the name or the form of a caller.
 const NEAR: usize = 2;
-/// Among more callers than this at one depth, only those that may store a result themselves are followed.
+/// Among more callers of one changed class than this at one depth, only those that may store a result themselves are followed.
 const CALLERS_MAX: usize = 24;
 
 /// A result of changed code that stays in use.
@@ -88,6 +88,8 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
     let (program, mut search) = (analysis.program, Search::default());
     let mut pending: BTreeSet<_> = depths.keys().copied().collect();
     let callers_max = CALLERS_MAX.max(pending.len());
+    // One fix must not use up the bound of another. A whole release shares it, which keeps its search short.
+    let is_release = pending.len() > CALLERS_MAX;
     for round in 1..=ROUNDS_MAX {
         // The callers that each changed result goes to.
         let mut takers = Vec::new();
@@ -101,8 +103,8 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
         });
         let actions: Vec<_> = actions.collect();
         all.extend(actions);
-        // The callers of methods that only check their input in another way, and those of the others.
-        let mut next = [BTreeSet::new(), BTreeSet::new()];
+        // The callers by the changed class, and by whether they get more than another check of their input.
+        let mut next = BTreeMap::<_, BTreeSet<_>>::new();
         let mut unbounded = BTreeSet::new();
         for (method, depth, effects) in all {
             // A method that only hands out a setting or a result adds no distance, however many of them pass it on.
@@ -137,6 +139,10 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                 };
                 search.stored.extend(causes.iter().map(stored));
             }
+            let mut owners: BTreeSet<_> = effects.causes.iter().map(|cause| cause.method[0]).collect();
+            if is_release || owners.is_empty() {
+                owners = [""].into();
+            }
             let changes_values = changes_result || !effects.writes.is_empty();
             if (changes_values || effects.changes_check && depth < CHECK_DEPTH)
                 && analysis
@@ -156,15 +162,17 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                     unbounded.extend(callers.iter().filter(uses_it).copied());
                 }
                 for caller in callers.into_iter().filter(|caller| is_followed || unbounded.contains(caller)) {
-                    next[usize::from(changes_values)].insert(caller);
+                    for owner in &owners {
+                        next.entry((*owner, changes_values)).or_default().insert(caller);
+                    }
                     depths.entry(caller).and_modify(|known| *known = above.min(*known)).or_insert(above);
                 }
             }
         }
-        for callers in next.iter_mut().filter(|callers| callers.len() > callers_max) {
+        for callers in next.values_mut().filter(|callers| callers.len() > callers_max) {
             callers.retain(|caller| unbounded.contains(caller) || may_store(program, *caller));
         }
-        pending = &next[0] | &next[1];
+        pending = next.into_values().flatten().collect();
         search.is_exhausted = round == ROUNDS_MAX && !unbounded.is_empty();
         let cut =
             takers.into_iter().filter(|(_, callers)| round == ROUNDS_MAX || !callers.is_subset(&pending));
@@ -439,61 +447,5 @@ impl<'p> Search<'p> {
                 }
             }
         }
-    }
-}
-
-/// The facts that show each location in a JVM, with its field.
-fn holders_of<'p>(
-    program: &Program<'p>,
-    (by, method): (Id<'p>, &Method),
-    lasting: BTreeSet<Location<'p>>,
-    depth: usize,
-) -> Vec<(Fact, Option<Id<'p>>)> {
-    let mut holders = Vec::new();
-    for (root, field) in lasting {
-        let holder = match (root, field) {
-            (Root::Parameter(0), _) if method.access & STATIC == 0 => Fact::Objects(shown(by[0])),
-            // A constructor consumes its input, such as a buffer.
-            (Root::Parameter(_), _) if by[1] == CONSTRUCTOR => continue,
-            (Root::Parameter(_), Some([class, ..])) => Fact::Objects(shown(class)),
-            _ => Fact::Initialised(shown(by[0])),
-        };
-        holders.push((holder, field));
-        let copies = field.filter(|_| depth == 0 && by[1] == CONSTRUCTOR).map(|field| copies(program, field));
-        holders.extend(copies.into_iter().flatten().map(|class| (Fact::Objects(shown(class)), field)));
-    }
-    holders
-}
-
-/// A method without input or result that only other jars call can do little but prepare something.
-fn is_setup(program: &Program<'_>, id: Id<'_>, method: &Method) -> bool {
-    idioms::is_setup(method)
-        || method.descriptor == "()V"
-            && method.access & PRIVATE == 0
-            && !idioms::is_routine(method)
-            && program.users(id).is_empty()
-}
-
-/// Whether a write stores another value for other methods to read. The working state of a parser has many writers, and a counter reads itself.
-fn is_setting(
-    program: &Program<'_>,
-    trace: &Trace<'_, '_>,
-    by: Id<'_>,
-    place: usize,
-    (_, field): Location<'_>,
-) -> bool {
-    let Some(field) = field.filter(|_| trace.changes[place] == Change::Operands) else { return false };
-    let users = program.users(field);
-    let is_working_state = |(user, opcode): &(Id<'_>, u8)| match *opcode {
-        GETFIELD | GETSTATIC => *user == by,
-        _ => *user != by && !user[1].starts_with('<') && !is_accessor(program, *user),
-    };
-    match &trace.flow.instructions[place] {
-        Instruction::Member(PUTFIELD | PUTSTATIC, _) => !users.iter().any(is_working_state),
-        Instruction::Member(_, method) if idioms::adds_to_collection(method) => {
-            users.iter().any(|(user, _)| *user != by && !user[1].starts_with('<'))
-                && !users.iter().any(|user| user.0 != by && is_working_state(user))
-        }
-        _ => false,
     }
 }

@@ -90,6 +90,27 @@ fn a_setting_is_followed_through_callbacks_and_many_callers_or_else_counts_as_st
 }
 
 #[test]
+fn the_many_callers_of_one_fix_do_not_hide_the_old_results_of_another() {
+    let users =
+        (0..30).map(|at| format!("static String use{at}(String text) {{ return trim(text) + {at}; }}"));
+    let source = format!(
+        r#"
+// app/Classes
+class Busy {{ static String trim(String text) {{ return text.«trim|intern»(); }} {} }}
+class Rules {{ static String rule(String name) {{ return name + "«old|new»"; }}
+    static String decide(String name) {{ return rule(name).trim(); }} }}
+class Holder {{ final String rule = Rules.decide("a"); }}"#,
+        users.collect::<String>()
+    );
+    let pair = jars(&[MAIN, &source].concat(), 8);
+    pair.diff();
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    target.ask("keep Holder");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    assert_eq!(already_run(&pair, &target), "Rules.rule");
+}
+
+#[test]
 fn a_later_loader_with_another_version_of_one_class_gets_no_part_of_the_patch() {
     let pair = pair();
     let script =
