@@ -99,8 +99,9 @@ impl OnLoad {
         const OPEN: u16 = PUBLIC | PROTECTED;
         let above = |side: &Classes| lineage(&old.name, &|name| side.get(name).cloned());
         let (new, supertypes) = (&after[&old.name], above(after));
-        if let Some((name, _)) =
-            above(before).iter().find(|(name, _)| supertypes.iter().all(|own| own.0 != *name))
+        if let Some((name, _)) = above(before)
+            .iter()
+            .find(|(name, _)| name != names::OBJECT && supertypes.iter().all(|own| own.0 != *name))
         {
             return Some(format!("the supertype {}", names::class(name)));
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{
-    ACONST_NULL, GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC, RETURN,
+    ACONST_NULL, ALOAD, GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC, RETURN,
 };
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
@@ -57,14 +57,22 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
 }
 
 /// Whether a field of a pooled object is reset after each use, as those of Tomcat's requests are.
-fn is_recycled(program: &Program<'_>, field: Id<'_>) -> bool {
-    let Some(flow) =
-        program.resolve(Side::Old, [field[0], "recycle", "()V"]).and_then(|id| program.flow(Side::Old, id))
-    else {
-        return false;
+pub(super) fn is_recycled(program: &Program<'_>, field: Id<'_>) -> bool {
+    let flow_of = |id| program.resolve(Side::Old, id).and_then(|id| program.flow(Side::Old, id));
+    let Some(recycle) = flow_of([field[0], "recycle", "()V"]) else { return false };
+    let is_certain = |flow: &Flow<'_>, place: usize| flow.digests()[place].1 == 0;
+    let is_own_step = |(place, callee): &(usize, Id<'_>)| {
+        callee[2] == "()V"
+            && is_certain(&recycle, *place)
+            && recycle.instructions[..*place].last() == Some(&Instruction::Local(ALOAD, 0))
     };
-    let is_reset = |write: &Write<'_>| flow.is_constant(write.place) && flow.digests()[write.place].1 == 0;
-    writes(program, Side::Old, &flow).iter().any(|write| write.field == field && is_reset(write))
+    let resets = |flow: &Flow<'_>| {
+        let empties = |place| matches!(&flow.instructions[place], Instruction::Member(INVOKEVIRTUAL.., call) if call.name == "clear");
+        let mut all = writes(program, Side::Old, flow).into_iter().filter(|write| write.field == field);
+        all.any(|Write { place, .. }| is_certain(flow, place) && (flow.is_constant(place) || empties(place)))
+    };
+    let steps = calls(program, Side::Old, &recycle).into_iter().filter(is_own_step);
+    resets(&recycle) || steps.filter_map(|(_, callee)| flow_of(callee)).any(|flow| resets(&flow))
 }
 
 /// The fields that get a value from the old version of a method or from its setters, but not from the new one.

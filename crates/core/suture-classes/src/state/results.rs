@@ -8,6 +8,7 @@ use suture_classfile::{Instruction, Method, shown};
 use suture_delta::RefusalCode::TypeLayoutChanged;
 use suture_delta::jvm::Fact;
 
+use super::copies::is_recycled;
 use super::effects::{Analysis, Cause, Change, Effects, Root, Trace};
 use super::flow::Flow;
 use super::holders::{holders_of, is_setting, is_setup};
@@ -252,6 +253,8 @@ pub(super) fn describe(
                 );
                 findings.refuse_if(facts, &symbol, &why);
             }
+            _ if matches!(holder, Fact::Objects(_))
+                && field.is_some_and(|field| is_recycled(program, field)) => {}
             (None, Some(hook)) => hook.take([cause[0], cause[1]], findings),
             (None, None) => findings.expose_if(facts, &symbol, &format!("sets up {state}{through}")),
         }

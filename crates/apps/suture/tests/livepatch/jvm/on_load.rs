@@ -6,7 +6,7 @@ use crate::support::{Pair, Target};
 
 const SHAPES: &str = r#"
 // app/Shapes
-class Base { String kind() { return "based"; } }
+class Base extends Random { String kind() { return "based"; } }
 class Used { «|private static String word() { return "new"; } static String shared() { return word(); }» public String toString() { return «"old"|shared()»; }
     static class Inner { private int «a|b» = 1; public String toString() { return «"a" + a|new Object() { public String toString() { return word() + b; } }.toString()»; } } }
 enum Mode { SLOW«|, FAST { public String toString() { return "fast"; } }» }

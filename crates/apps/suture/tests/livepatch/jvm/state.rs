@@ -106,14 +106,50 @@ public class Main {
     static void admit(Request request, String line) { «request.user = line;|» }
 }
 // app/Request
-class Request { String user; void recycle() { RESET } }
+class Request { String user; void recycle() { RESET } void forget() { user = null; } }
 "#;
-    for (reset, exit) in [("user = null;", 0), ("if (Main.POOL != this) user = null;", 6), ("", 6)] {
+    for (reset, exit) in [
+        ("user = null;", 0),
+        ("forget();", 0),
+        ("new Request().forget();", 6),
+        ("if (Main.POOL != this) user = null;", 6),
+        ("", 6),
+    ] {
         let pair = jars(&POOLED.replace("RESET", reset), 8);
         pair.diff();
         let mut target = start(INSTALLED, &pair.old, &[]);
         assert_eq!(target.ask("root"), "root");
         assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(exit), "{reset}");
         assert_eq!(target.ask("guest"), if exit == 0 { "null" } else { "root" });
+    }
+}
+
+#[test]
+fn a_result_in_a_map_that_a_pooled_object_clears_is_no_old_state() {
+    const POOLED: &str = r#"
+// app/Main
+public class Main {
+    static final Request POOL = new Request();
+    public static String answer(String line) { POOL.recycle(); return POOL.attribute(line); }
+}
+// app/Request
+class Request {
+    final Map<String, String> attributes = new HashMap<>();
+    String compute(String name) { return name + "«old|new»"; }
+    String attribute(String name) {
+        String value = attributes.get(name);
+        if (value == null) attributes.put(name, value = compute(name));
+        return value;
+    }
+    void recycle() { RESET }
+}
+"#;
+    for (reset, exit, answer) in [("attributes.clear();", 0, "anew"), ("", 6, "aold")] {
+        let pair = jars(&POOLED.replace("RESET", reset), 8);
+        pair.diff();
+        let mut target = start(INSTALLED, &pair.old, &[]);
+        assert_eq!(target.ask("a"), "aold");
+        assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(exit), "{reset}");
+        assert_eq!(target.ask("a"), answer);
     }
 }
