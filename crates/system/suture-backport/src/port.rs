@@ -6,7 +6,7 @@ use suture_advisory::incoming::FixLink;
 use suture_advisory::recipe::{FilePart, Recipe, Releases, Take};
 
 use super::commits::{self, Repositories};
-use super::text::{Merges, keeps_code, statements, with_hunks};
+use super::text::{Merges, as_reworked, keeps_code, statements, with_hunks};
 use suture_builder::changes::{Changes, Content, TestFile, Upstream, differing, read};
 use suture_builder::{BuildError, PortError};
 
@@ -36,6 +36,8 @@ pub(crate) struct Port<'a> {
     changes: Changes,
     tests: Vec<TestFile>,
     merge: Merge,
+    /// Whether a commit of the fixed release counts although later ones have reworked its code. The release's form of it is then taken.
+    pub(crate) takes_reworked: bool,
 }
 
 impl<'a> Port<'a> {
@@ -50,6 +52,7 @@ impl<'a> Port<'a> {
             changes: Changes::new(),
             tests: Vec::new(),
             merge,
+            takes_reworked: false,
         })
     }
 
@@ -113,7 +116,7 @@ impl<'a> Port<'a> {
             let fetched = git.fetch(commit)?;
             let mut tests = fetched.tests(&[&self.running]);
             if !inside.contains(commit) {
-                self.merge = PLAIN;
+                (self.merge, self.takes_reworked) = (PLAIN, false);
                 tests.retain(|test| self.tests.iter().all(|known| known.path != test.path));
             }
             match self.merge_released(fetched.changes, &format!("commit {:.12}", commit.hash), fixed) {
@@ -155,6 +158,13 @@ impl<'a> Port<'a> {
             } else if merged.as_ref() != Some(&released) {
                 let (origin, version) = (origin.to_owned(), version.to_owned());
                 let fits = merged.is_some() || statements::merge(file, [&released, old, new])?.is_some();
+                if !fits
+                    && self.takes_reworked
+                    && let Some(reworked) = as_reworked([old, new, &released])?
+                {
+                    *new = reworked;
+                    continue;
+                }
                 // The release may only have moved the new lines.
                 return Err(if fits && !keeps_code([&released, old, new]) {
                     PortError::Misplaced { origin, version }

@@ -83,6 +83,25 @@ pub(crate) fn with_hunks(
     Ok(Ok(lines.concat()))
 }
 
+/// The old text with a release's form of the places that a commit changes. `None` if it has the old form of one.
+pub(crate) fn as_reworked(sides: [&Content; 3]) -> Result<Option<Content>, BuildError> {
+    let [Some(old), Some(new), Some(released)] = sides else { return Ok(None) };
+    let (own, mut later) = (patch::hunks([old, new])?, patch::hunks([old, released])?);
+    let meet = |[one, _]: &[Range<usize>; 2], [other, _]: &[Range<usize>; 2]| {
+        one.start <= other.end && other.start <= one.end
+    };
+    if !own.iter().all(|hunk| later.iter().any(|other| meet(hunk, other))) {
+        return Ok(None);
+    }
+    later.retain(|hunk| own.iter().any(|other| meet(hunk, other)));
+    let [mut lines, released] =
+        [old, released].map(|text| text.split_inclusive(|byte| *byte == b'\n').collect::<Vec<_>>());
+    for [removed, added] in later.into_iter().rev() {
+        lines.splice(removed, released[added].iter().copied());
+    }
+    Ok(Some(Some(lines.concat().into())))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -95,6 +114,16 @@ mod tests {
             )
         };
         assert_eq!(["// c\nmore\ncheck", "more", "weak\ncheck"].map(keeps), [true, false, false]);
+    }
+
+    #[test]
+    fn a_reworked_change_is_taken_without_the_rest_of_its_release() {
+        let taken = |released: &str| {
+            let sides = ["a\nb\nc\nd\n", "a\nb\nc\nD\n", released].map(|text| Some(text.as_bytes().into()));
+            as_reworked(sides.each_ref()).unwrap().flatten().map(|text| text.to_vec())
+        };
+        assert_eq!(taken("A\nb\nc\nDD\n").unwrap(), b"a\nb\nc\nDD\n");
+        assert_eq!(taken("A\nb\nc\nd\n"), None);
     }
 
     #[test]

@@ -37,6 +37,8 @@ pub(super) struct Fix {
     pub(super) picked: Changes,
     /// The same as upstream has it, even if it can't be ported.
     pub(super) known: Changes,
+    /// The same with the commits that only the advisory's words have found.
+    touched: Changes,
     pub(super) tests: Vec<Test>,
     pub(super) missing: Vec<Missing>,
     pub(super) draft: Option<Take>,
@@ -82,8 +84,9 @@ impl Finder {
         on_step: &mut dyn FnMut(&str),
     ) -> Result<(Fix, Vec<Changes>), BuildError> {
         let reference = tolerated(Reference::new(sources, &mut self.published, location))?;
-        let (picked, known, tests, missing, draft, is_misplaced) = Default::default();
-        let mut fix = Fix { reference, picked, known, tests, missing, draft, is_misplaced, joined: None };
+        let (picked, known, touched, tests, missing, draft, is_misplaced) = Default::default();
+        let mut fix =
+            Fix { reference, picked, known, touched, tests, missing, draft, is_misplaced, joined: None };
         let port = match (&location.recipe, &location.release) {
             (Some(recipe), _) => Some(Port::new(sources)?.of_recipe(recipe, &mut self.git)),
             (None, Some(release)) => self.of_commits(&mut fix, location, release, sources)?,
@@ -171,14 +174,17 @@ impl Finder {
         if links.is_empty() {
             return Ok(None);
         }
-        Ok(Some(Port::merging(sources, merge_or_take)?.of_commits(&links, release, &mut self.git)))
+        fix.touched = self.git.changes(&links, release).unwrap_or_default();
+        let mut port = Port::merging(sources, merge_or_take)?;
+        port.takes_reworked = true;
+        Ok(Some(port.of_commits(&links, release, &mut self.git)))
     }
 }
 
 /// The other artifacts that the commits of a fix change. Most are named after their directories, as `netty-codec` is after `codec`.
-fn siblings(Fix { known, reference, .. }: &Fix, artifact: &str) -> BTreeSet<String> {
+fn siblings(Fix { touched, reference, .. }: &Fix, artifact: &str) -> BTreeSet<String> {
     let mut modules = [BTreeSet::new(), BTreeSet::new()];
-    for (reference, (file, [old, _])) in reference.iter().cycle().zip(known) {
+    for (reference, (file, [old, _])) in reference.iter().cycle().zip(touched) {
         let module = file
             .ancestors()
             .filter(|own| own.ends_with("src"))

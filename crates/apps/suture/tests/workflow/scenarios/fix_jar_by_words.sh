@@ -6,6 +6,7 @@
 code() {
   cat << END
 public class Answer ${3:+extends $3} {
+  // The greeting.
   static String first() { return $1; }
 
   static String second() { return "$2"; }
@@ -41,7 +42,9 @@ export MORE=Later.java
 # The fix conflicts without this change. The new superclass keeps each whole release from going live.
 release 1.0.1 '"OLD".toLowerCase()' old
 test_of first
-code '"NEW".toLowerCase()' old | commit java/Answer.java 'Escape the quotes in all greetings'
+code '"NEW ".toLowerCase().trim()' old | commit java/Answer.java 'Escape the quotes in all greetings'
+# The release no longer has that line.
+code '"NEW".toLowerCase()' old | commit java/Answer.java 'Simplify'
 test_of second
 code '"NEW".toLowerCase()' new | commit java/Answer.java 'Check each redirect'
 release 1.0.2 '"NEW".toLowerCase()' new Exception
