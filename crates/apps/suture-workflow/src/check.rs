@@ -126,7 +126,8 @@ fn update<'r>(recipes: impl Iterator<Item = &'r Recipe>, running: &Path) -> Resu
             ..FixLocation::default()
         };
         let (to, (holes, fixes)) = (Some(from.version.clone()), Default::default());
-        let step = steps.entry(&recipe.component).or_insert(Step { from, to, holes, fixes });
+        let step =
+            steps.entry(&recipe.component).or_insert(Step { from, to, holes, fixes, unavailable: None });
         step.holes.insert(recipe.advisory.clone());
         if step.fixes.insert(recipe.advisory.clone(), fix).is_some() {
             return Err(Failure::usage(format!("two recipes are for {}", recipe.advisory))

@@ -1,13 +1,16 @@
-//! All that differs between Debian, Go, Maven, crates and JDKs, behind one interface.
+//! All that differs between packages, Go, Maven, crates and JDKs, behind one interface.
 //!
 //! Its first part, [`Identifier`], is declared in a lower crate, because the agent of a node needs only that part.
 
+mod apk;
 mod crates;
 pub(crate) mod debian;
 mod go;
 mod jdk;
 mod job;
 mod maven;
+pub(crate) mod packages;
+mod rpm;
 
 use std::cmp::Ordering;
 use std::path::{Path, PathBuf};
@@ -15,14 +18,15 @@ use std::path::{Path, PathBuf};
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::incoming::compare;
 use suture_builder::{BuildError, Origins};
+use suture_fleet_api::profile::Profile;
 use suture_fleet_api::software::{Component, Ecosystem, LoadedFile};
 use suture_host::Failure;
 use suture_host::pipeline::{ProjectFix, Subject};
-use suture_identify::identifiers::{Crates, Debian, Go, Identifier, Jdk, Maven};
+use suture_identify::identifiers::{Apk, Crates, Debian, Go, Identifier, Jdk, Maven, Rpm};
 use suture_proposal::advisories::{Advisories, Matches};
 
-use self::debian::Archives;
 pub(crate) use self::job::{Job, Rehearsal, package};
+use self::packages::Archives;
 use crate::Progress;
 use crate::sources::Sources;
 
@@ -30,18 +34,31 @@ use crate::sources::Sources;
 pub(crate) struct Lookup<'a> {
     pub(crate) advisories: &'a mut Advisories,
     pub(crate) archives: &'a mut Archives,
-    /// The codename of the distribution that the file is of.
-    pub(crate) release: &'a str,
+    /// The release of the distribution that the file is of.
+    pub(crate) profile: Profile<'a>,
+    /// Whether fresh advisories cover the component's ecosystem or release.
+    pub(crate) has_advisories: bool,
     pub(crate) progress: &'a dyn Progress,
 }
 
 /// One ecosystem: it identifies components, orders their versions, finds their fixes and fetches their sources.
 pub(crate) trait Registry: Identifier {
-    /// Its name in OSV.
+    /// Its name in OSV. For packages, that of any distribution with the same order of versions.
     fn name(&self) -> &'static str;
 
-    /// Whether its components can't be checked without advisories.
-    fn needs_advisories(&self) -> bool {
+    /// The archive of OSV that has the advisories for its components on a release.
+    fn feed(&self, profile: Profile<'_>) -> Option<&'static str> {
+        if self.ecosystem().is_package() { profile.feed() } else { Some(self.name()) }
+    }
+
+    /// Whether a component can't be checked without advisories.
+    fn needs_advisories(
+        &self,
+        _component: &Component,
+        _file: &LoadedFile,
+        _profile: Profile<'_>,
+        _archives: &Archives,
+    ) -> bool {
         true
     }
 
@@ -55,7 +72,7 @@ pub(crate) trait Registry: Identifier {
         compare(self.name(), to, from) == Some(Ordering::Greater)
     }
 
-    /// Looks up its running components before the first is judged. With `refreshes`, it fetches its lists first.
+    /// Looks up the running packages of this machine's release before the first is judged. With `refreshes`, it fetches its lists first.
     fn look_up(
         &self,
         _components: &[&Component],
@@ -66,8 +83,14 @@ pub(crate) trait Registry: Identifier {
     }
 
     /// Whether the publisher of a component answers for the gaps of its files, and for the jars in them.
-    fn answers_for_file(&self, _component: &Component, _release: &str, _archives: &Archives) -> bool {
-        false
+    fn answers_for_file(
+        &self,
+        component: &Component,
+        file: &LoadedFile,
+        profile: Profile<'_>,
+        _archives: &Archives,
+    ) -> bool {
+        packages::is_of_distribution(component, file, profile)
     }
 
     /// The vulnerabilities of a component, and the version that fixes them.
@@ -76,8 +99,8 @@ pub(crate) trait Registry: Identifier {
     }
 
     /// What one update covers. A patch replaces the earlier one of its file, so it must have all fixes of that file.
-    fn subject<'a>(&self, _component: &'a Component, file: &'a LoadedFile) -> &'a str {
-        file.name()
+    fn subject<'a>(&self, component: &'a Component, file: &'a LoadedFile) -> &'a str {
+        if component.ecosystem.is_package() { &component.source } else { file.name() }
     }
 
     /// How to get the fixed version without a live patch.
@@ -122,7 +145,7 @@ pub(crate) trait Registry: Identifier {
     fn rehearsal(&self, job: &Job<'_>, work: &Path) -> Result<Option<Rehearsal>, Failure>;
 }
 
-pub(crate) const ALL: [&dyn Registry; 5] = [&Debian, &Go, &Maven, &Crates, &Jdk];
+pub(crate) const ALL: [&dyn Registry; 7] = [&Debian, &Rpm, &Apk, &Go, &Maven, &Crates, &Jdk];
 
 /// `None` for an ecosystem that only a later release knows.
 pub(crate) fn registry(ecosystem: Ecosystem) -> Option<&'static dyn Registry> {

@@ -21,8 +21,10 @@ use suture_host::software::{self, Running};
 use suture_host::trust::trust_dir;
 use suture_node::unloaded::Unloaded;
 use suture_proposal::restart::Rebuild;
-use suture_proposal::update::{FixStatus, FixStatuses, Target, Update, merge};
+use suture_proposal::update::{FixStatus, FixStatuses, Step, Target, Update, merge};
 use suture_proposal::upstream::{PortReviews, UpstreamTests};
+
+pub use suture_identify::packages::host::upgrade_command;
 
 pub use self::installed::undo as undo_restarts;
 use self::keeper::Keeper;
@@ -42,7 +44,8 @@ use crate::scan::{Data, Scanned, Scanner};
 use suture_proposal::advisories::Advisories;
 
 /// An id that begins so is taken for one, even if no advisory has it.
-const ID_PREFIXES: [&str; 6] = ["CVE-", "GHSA-", "GO-2", "RUSTSEC-", "DSA-", "DLA-"];
+const ID_PREFIXES: [&str; 11] =
+    ["CVE-", "GHSA-", "GO-2", "RUSTSEC-", "DSA-", "DLA-", "USN-", "RHSA-", "ALSA-2", "RLSA-", "ALAS2"];
 
 /// What the user asks for.
 pub struct Request<'a> {
@@ -338,10 +341,12 @@ impl Request<'_> {
     fn finding(&self, update: Update, running: &[Running], keeper: &Keeper) -> Finding {
         let concerned = || running.iter().filter(|own| update.concerns(&own.service));
         let processes = daemons::by_name(&concerned().flat_map(|own| own.pids.clone()).collect::<Vec<_>>());
-        let (files, builds) =
-            (concerned().filter(|own| !own.in_container).flat_map(|own| &own.service.files), update.builds());
+        let files = concerned().filter(|own| !own.in_container).flat_map(|own| &own.service.files);
+        let is_offered = |step: &Step| step.from.ecosystem.is_package() && step.unavailable.is_none();
         let packages = files
-            .filter(|file| builds.contains(&file.build) && file.replaced_by.as_ref() != Some(&update.to))
+            .filter(|file| {
+                update.steps_of(&file.build).any(is_offered) && file.replaced_by.as_ref() != Some(&update.to)
+            })
             .filter_map(|file| Some(file.package()?.name.clone()))
             .collect();
         let has_jar = update.targets.iter().any(Target::is_jar);

@@ -7,6 +7,7 @@ use serde::Serialize;
 use suture_fleet_api::software::Ecosystem;
 use suture_host::diagnosis::untested_go;
 use suture_host::software::Running;
+use suture_identify::packages::host;
 use suture_proposal::update::{Step, Target, Update};
 
 use crate::patches::Sources;
@@ -17,7 +18,8 @@ use crate::patches::make::obstacle;
 pub struct Tool {
     /// Its name.
     pub program: &'static str,
-    /// The Debian package that has it.
+    /// The Debian package that has it. It is shown by its name on this machine.
+    #[serde(serialize_with = "local_name")]
     pub package: &'static str,
 }
 
@@ -29,6 +31,10 @@ const GIT: Tool = Tool { program: "git", package: "git" };
 const GO: Tool = Tool { program: "go", package: "golang-go" };
 const JAVAC: Tool = Tool { program: "javac", package: "default-jdk-headless" };
 const MVN: Tool = Tool { program: "mvn", package: "maven" };
+
+fn local_name<S: serde::Serializer>(package: &&'static str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(host::tool_package(package))
+}
 
 impl Tool {
     fn is_missing(self) -> bool {
@@ -88,7 +94,7 @@ impl MissingTools {
                 self.required.insert(MVN);
                 self.optional.extend([BWRAP, JAVAC].into_iter().filter(|_| step.is_ported()));
             }
-            Ecosystem::Jdk | Ecosystem::Other => {}
+            Ecosystem::Jdk | Ecosystem::Rpm | Ecosystem::Apk | Ecosystem::Other => {}
         }
         if step.is_ported() && step.fixes.values().any(|fix| !fix.commits.is_empty()) {
             self.optional.insert(GIT);
@@ -115,8 +121,8 @@ impl MissingTools {
 
 fn advice(tools: &BTreeSet<Tool>) -> String {
     let (programs, packages): (Vec<_>, Vec<_>) =
-        tools.iter().map(|tool| (tool.program, tool.package)).unzip();
-    format!("PATH has no {}; run `sudo apt-get install {}`", programs.join(", "), packages.join(" "))
+        tools.iter().map(|tool| (tool.program, host::tool_package(tool.package))).unzip();
+    format!("PATH has no {}; {}", programs.join(", "), host::install_advice(&packages))
 }
 
 /// Why the toolchain of a Go program rules out a live patch.

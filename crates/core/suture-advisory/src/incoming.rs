@@ -1,6 +1,7 @@
 //! Reads the advisories that others publish, in OSV 1 or CSAF 2.
 
 mod csaf;
+mod distributions;
 mod header;
 mod link;
 mod location;
@@ -14,6 +15,7 @@ use serde_json::Value;
 use suture_case::names::VulnerabilityId;
 use suture_case::severity::{Severity, VectorV3, VectorV4};
 
+pub use distributions::rating;
 pub use header::Header;
 pub use link::{FixLink, Review, mentions};
 pub use location::{FixLocation, Probe};

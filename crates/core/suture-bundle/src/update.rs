@@ -12,7 +12,7 @@ use crate::Digest;
 
 const FIRST_LINE: &[u8] = b"suture-update\n";
 /// The newest version of the format.
-const SCHEMA: u32 = 2;
+const SCHEMA: u32 = 3;
 const DESCRIPTION_BYTES_MAX: usize = 1 << 20;
 const PACKAGES_MAX: usize = 64;
 const JARS_MAX: usize = 512;
@@ -47,12 +47,23 @@ pub enum Packaging {
     Deb,
     /// Jars of one class path.
     Jars,
+    /// RPM packages.
+    Rpm,
 }
 
 impl Packaging {
     /// The first version of the format that has it. Older nodes can then read all that they can install.
     pub fn schema(self) -> u32 {
-        if self == Self::Jars { 2 } else { 1 }
+        match self {
+            Self::File | Self::Deb => 1,
+            Self::Jars => 2,
+            Self::Rpm => 3,
+        }
+    }
+
+    /// Whether a package manager installs the files.
+    pub fn is_packages(self) -> bool {
+        matches!(self, Self::Deb | Self::Rpm)
     }
 }
 
@@ -266,9 +277,10 @@ impl Update {
         let [old, new] = Side::BOTH.map(|side| self.builds_of(side).collect::<BTreeSet<_>>());
         let most = match self.packaging {
             Packaging::File => 1,
-            Packaging::Deb => PACKAGES_MAX,
+            Packaging::Deb | Packaging::Rpm => PACKAGES_MAX,
             Packaging::Jars => JARS_MAX,
         };
+        let signs: &[u8] = if self.packaging == Packaging::Rpm { b".+~:-_^" } else { b".+~:-" };
         let rules = [
             (
                 (1..=most).contains(&self.files.len()),
@@ -290,7 +302,7 @@ impl Update {
                 "a name has more than letters, digits and `._+-`",
             ),
             (
-                versions.all(|version| is_word(version, b".+~:-")),
+                versions.all(|version| is_word(version, signs)),
                 "a version has more than letters, digits and `.+~:-`",
             ),
             (!self.builds.is_empty(), "no program or library differs"),

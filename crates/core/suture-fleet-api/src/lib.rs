@@ -17,6 +17,7 @@ pub mod exposure;
 pub mod instance;
 pub mod listing;
 pub mod node;
+pub mod profile;
 pub mod proposal;
 pub mod record;
 pub mod scan;

@@ -10,12 +10,13 @@ use suture_trust::Digest;
 use utoipa::ToSchema;
 
 pub use self::linked::{Linked, LinkedNames};
+use crate::profile::PackageManager;
 
 /// Where a component is published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ecosystem {
-    /// In the archive of the distribution.
+    /// As a package of Debian or Ubuntu.
     Debian,
     /// As a module of Go. The standard library is `stdlib`.
     Go,
@@ -25,9 +26,41 @@ pub enum Ecosystem {
     Cargo,
     /// By the vendor of a JDK, whose name it has.
     Jdk,
+    /// As an RPM package.
+    Rpm,
+    /// As a package of Alpine or Wolfi.
+    Apk,
     /// In one that a later release knows.
     #[serde(other)]
     Other,
+}
+
+impl Ecosystem {
+    /// The package manager, if its components are packages of a distribution.
+    pub fn manager(self) -> Option<PackageManager> {
+        match self {
+            Self::Debian => Some(PackageManager::Apt),
+            Self::Rpm => Some(PackageManager::Dnf),
+            Self::Apk => Some(PackageManager::Apk),
+            Self::Go | Self::Maven | Self::Cargo | Self::Jdk | Self::Other => None,
+        }
+    }
+
+    /// Whether its components are packages of a distribution.
+    pub fn is_package(self) -> bool {
+        self.manager().is_some()
+    }
+}
+
+/// Who has made a package, if its record doesn't name the distribution.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Packager {
+    /// The record names another vendor.
+    Vendor,
+    /// The record doesn't tell.
+    #[serde(other)]
+    Unknown,
 }
 
 /// One version of something published.
@@ -39,7 +72,7 @@ pub struct Component {
     pub name: String,
     /// Its version.
     pub version: String,
-    /// The name of its source package in Debian, or `java` for a JDK.
+    /// The name of its source package, or `java` for a JDK.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub source: String,
 }
@@ -86,6 +119,15 @@ pub struct LoadedFile {
     /// The source packages of the Go or Rust toolchain and libraries that its package has linked statically.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub built_using: Vec<Component>,
+    /// Who has made its package, unless that package's record names the distribution.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub packager: Option<Packager>,
+    /// The stream of its RPM package, if that is a part of a module.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stream: Option<String>,
+    /// The CVEs in the changelog of its RPM package. Only a file with further components has them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub changelog_cves: BTreeSet<String>,
 }
 
 /// Something that could not be checked for vulnerabilities.
@@ -130,7 +172,7 @@ impl LoadedFile {
 
     /// Its package of the distribution.
     pub fn package(&self) -> Option<&Component> {
-        self.components.iter().find(|own| own.ecosystem == Ecosystem::Debian)
+        self.components.iter().find(|own| own.ecosystem.is_package())
     }
 }
 
@@ -143,7 +185,7 @@ pub struct Service {
     /// The main class of a JVM, or the file name of its main jar.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub main: String,
-    /// The codename of the distribution that their packages are of.
+    /// The release that their packages are of: a codename of Debian or Ubuntu, or else `ID:RELEASE`.
     pub release: String,
     /// The unit or init script with which the distribution starts such a service.
     pub unit: Option<PackagedUnit>,

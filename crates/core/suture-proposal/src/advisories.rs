@@ -1,16 +1,19 @@
 //! Matches components against advisories, and finds the version that has their fixes.
 
+mod packages;
+mod platform;
+
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_advisory::incoming::{
-    FixLink, FixLocation, Import, Package, Published, Review, Standing, compare,
-};
+use suture_advisory::incoming::{FixLink, FixLocation, Package, Published, Review, Standing, compare};
 use suture_advisory::recipe::Recipe;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, Linked, LoadedFile};
 use suture_text::page::listed;
 
+pub use self::packages::Advised;
+use self::platform::{absence, other_platform};
 use crate::update::Step;
 
 /// Ends the search for a version if advisories refer to each other's fixes in a circle.
@@ -330,7 +333,7 @@ impl<'a> History<'a> {
         };
         for (to, holes) in steps {
             let fixes = holes.iter().filter(|_| locates && to.is_some()).filter_map(&mut locate).collect();
-            matches.steps.push(Step { from: from.clone(), to, holes, fixes });
+            matches.steps.push(Step { from: from.clone(), to, holes, fixes, unavailable: None });
         }
     }
 
@@ -477,24 +480,4 @@ impl<'a> History<'a> {
         }
         (!reasons.is_empty()).then(|| listed(&Vec::from_iter(reasons), 2))
     }
-}
-
-fn other_platform(affected: &[String], running: &str) -> Option<String> {
-    let is_other = |name: &String| !name.is_empty() && !name.eq_ignore_ascii_case(running);
-    (!affected.is_empty() && !running.is_empty() && affected.iter().all(is_other))
-        .then(|| format!("only builds for {} are affected", affected.join(", ")))
-}
-
-fn absence(import: &Import, module: &str, linked: &Linked) -> Option<String> {
-    let Import { path, symbols, goos, goarch } = import;
-    other_platform(goos, &linked.os).or_else(|| other_platform(goarch, &linked.arch)).or_else(|| {
-        if linked.has_folded(module) {
-            return None;
-        }
-        if !linked.has_package(path) {
-            return (!path.is_empty()).then(|| format!("{path} is not linked"));
-        }
-        (!symbols.is_empty() && !symbols.iter().any(|symbol| linked.has_symbol(path, symbol)))
-            .then(|| format!("no vulnerable function of {path} is linked"))
-    })
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use suture_fleet_api::software::{LoadedFile, Service};
+use suture_fleet_api::software::{Ecosystem, LoadedFile, Service};
 use toml::{Table, Value};
 
 use crate::update::{Update, is_plain};
@@ -21,7 +21,17 @@ const STARTS: [(&str, &str); 3] = [
 ];
 
 /// The packages of a service: that of its unit first, and those of the `exact` files in their versions.
+///
+/// A rehearsal can install only Debian packages.
 pub fn packages(service: &Service, exact: impl Fn(&LoadedFile) -> bool) -> Option<Vec<String>> {
+    if service
+        .files
+        .iter()
+        .filter_map(LoadedFile::package)
+        .any(|package| package.ecosystem != Ecosystem::Debian)
+    {
+        return None;
+    }
     let versions = service
         .files
         .iter()

@@ -15,7 +15,7 @@ use crate::consensus;
 use crate::update::{FixStatus, FixStatuses, Step, Target, Update, merge};
 
 /// The ecosystems that have full updates. A service gets one update for each.
-pub const ECOSYSTEMS: [Ecosystem; 3] = [Ecosystem::Go, Ecosystem::Maven, Ecosystem::Debian];
+pub const ECOSYSTEMS: [Ecosystem; 4] = [Ecosystem::Go, Ecosystem::Maven, Ecosystem::Debian, Ecosystem::Rpm];
 
 /// The inputs for one service and one ecosystem.
 #[derive(Debug, Clone)]
@@ -91,7 +91,7 @@ impl<'a> Planner<'a> {
     /// The update, which has no targets if it would close nothing, and the fates of the ecosystem's vulnerabilities.
     pub fn plan(&self, constraints: &Constraints) -> (Update, FixStatuses) {
         let families = match self.ecosystem {
-            Ecosystem::Debian => self.packages(constraints),
+            Ecosystem::Debian | Ecosystem::Rpm => self.packages(constraints),
             Ecosystem::Maven => self.jars(constraints),
             _ => self.service.files.iter().map(|file| self.modules(file, constraints)).collect(),
         };
@@ -128,6 +128,7 @@ impl<'a> Planner<'a> {
                         to,
                         holes,
                         fixes: BTreeMap::new(),
+                        unavailable: None,
                     });
                 }
             }
@@ -182,9 +183,12 @@ impl<'a> Planner<'a> {
     /// The distribution has one version of each source package.
     fn packages(&self, constraints: &Constraints) -> Vec<Vec<Change<'a>>> {
         let change = |target: &Target| {
-            let step = target.steps.first().filter(|step| step.from.ecosystem == Ecosystem::Debian)?;
+            let step = target.steps.first().filter(|step| step.from.ecosystem == self.ecosystem)?;
             let file = self.service.files.iter().find(|file| file.build == target.build)?;
-            let refusal = constraints.rejected.get(&(step.from.clone(), step.to.clone()?));
+            let refusal = constraints
+                .rejected
+                .get(&(step.from.clone(), step.to.clone()?))
+                .or(step.unavailable.as_ref());
             let fates = step.all(&refusal.cloned().map_or(FixStatus::Restart, FixStatus::Open));
             Some(Change {
                 file,

@@ -52,6 +52,9 @@ pub struct Step {
     /// Where the fix of each is, if advisories say so.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub fixes: BTreeMap<String, FixLocation>,
+    /// Why this machine can't get that version of a package, of which it knows only from advisories.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unavailable: Option<String>,
 }
 
 /// The digests of what a port is made from.
@@ -244,8 +247,7 @@ impl Target {
 
     /// What the targets share that may run in one process: the files of one version of a source package.
     pub fn family(&self) -> &str {
-        let package =
-            self.steps.first().map(|step| &step.from).filter(|own| own.ecosystem == Ecosystem::Debian);
+        let package = self.steps.first().map(|step| &step.from).filter(|own| own.ecosystem.is_package());
         package.map_or(&self.build, |own| &own.version)
     }
 
@@ -300,6 +302,7 @@ impl Step {
             to: Some(to.clone()),
             holes: fixes.keys().cloned().collect(),
             fixes,
+            unavailable: None,
         })
     }
 

@@ -65,12 +65,12 @@ pub use go::modules::newest_go_release;
 pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
 pub use module_fix::ModuleFix;
-pub use package::maven;
 pub use package::{
     Fix, Installed, Jars, Listing, News, Offers, Origins, PackageOrder, Program, Release, System, Upgrade,
     Waiting, build_package, installed, is_newer, is_rebuild, news, package_series, prepare_package,
     program_of, source_change, update_cves,
 };
+pub use package::{dnf, maven};
 pub use package_file::PackageFile;
 pub use provenance::{Provenance, Record, Shipped, Tool};
 pub use rewrite::{Decisions, Rewritten};

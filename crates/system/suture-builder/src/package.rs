@@ -13,6 +13,7 @@
 mod built;
 mod debian;
 mod distribution;
+pub mod dnf;
 mod jar_coverage;
 mod jars;
 pub mod maven;

@@ -1,4 +1,4 @@
-//! Packs two versions of a program, of its Debian packages or of its jars into the file of a full update.
+//! Packs two versions of a program, of its packages or of its jars into the file of a full update.
 
 pub mod release;
 
@@ -16,7 +16,10 @@ use suture_os::command::{self, Leftovers};
 
 use suture_identify::Contents;
 
+use crate::package::dnf;
+
 const DEB_MAGIC: &[u8] = b"!<arch>\ndebian-binary";
+const RPM_MAGIC: &[u8] = b"\xed\xab\xee\xdb";
 const UNPACK_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// A program, a package or a jar.
@@ -69,16 +72,14 @@ pub fn pack(old: &Path, new: &Path, none_critical: Option<String>) -> Result<(Up
     let ids = |input: &Input| input.builds.values().map(|build| build.id.clone()).collect::<Vec<_>>();
     let pairs =
         || olds.iter().zip(&news).filter(|(old, new)| packaging != Packaging::Jars || ids(old) != ids(new));
-    if let Some((old, _)) =
-        pairs().find(|(old, new)| packaging == Packaging::Deb && old.version == new.version)
-    {
+    if let Some((old, _)) = pairs().find(|(old, new)| packaging.is_packages() && old.version == new.version) {
         return Err(format!("{} has the same version in both", old.name));
     }
     let mut builds: Vec<_> = pairs()
         .flat_map(|(old, new)| old.builds.iter().filter_map(|(path, own)| Some((own, new.builds.get(path)?))))
         .collect();
     builds.retain(|(old, new)| old.id != new.id);
-    if packaging == Packaging::Deb {
+    if packaging.is_packages() {
         builds.sort_by_key(|(old, _)| (old.is_library, Reverse(old.bytes)));
     }
     if builds.is_empty() {
@@ -113,12 +114,12 @@ pub fn pack(old: &Path, new: &Path, none_critical: Option<String>) -> Result<(Up
 /// At least one, sorted by name.
 fn inputs(path: &Path) -> Result<Vec<Input>, String> {
     let Ok(entries) = path.read_dir() else { return Ok(vec![input(path)?]) };
-    let is_wanted = |path: &PathBuf| has_extension(path, "deb") || has_extension(path, "jar");
+    let is_wanted = |path: &PathBuf| ["deb", "rpm", "jar"].iter().any(|ending| has_extension(path, ending));
     let files = entries.flatten().map(|entry| entry.path()).filter(is_wanted);
     let mut inputs = files.map(|path| input(&path)).collect::<Result<Vec<_>, _>>()?;
     inputs.sort_by(|a, b| (&a.key, &a.name).cmp(&(&b.key, &b.name)));
     if inputs.is_empty() {
-        Err(format!("`{}` has no `.deb` file and no jar", path.display()))
+        Err(format!("`{}` has no `.deb` or `.rpm` file and no jar", path.display()))
     } else {
         Ok(inputs)
     }
@@ -144,12 +145,14 @@ fn input(path: &Path) -> Result<Input, String> {
         return Err(failed(&"it is not a file of at most 512 MiB"));
     }
     let content = fs::read(path).map_err(|why| failed(&why))?;
-    if content.starts_with(DEB_MAGIC) {
-        return package(path, content).map_err(|why| failed(&why));
+    for (magic, packaging) in [(DEB_MAGIC, Packaging::Deb), (RPM_MAGIC, Packaging::Rpm)] {
+        if content.starts_with(magic) {
+            return package(path, packaging, content).map_err(|why| failed(&why));
+        }
     }
     let linked = Linked::of(path, &content).ok_or_else(|| match identity(&content) {
         Some(_) => failed(&"it has no build-id, by which a node could tell that it runs"),
-        None => failed(&"it is neither a linked 64-bit program, a Debian package nor a jar"),
+        None => failed(&"it is neither a linked 64-bit program, a Debian or RPM package nor a jar"),
     })?;
     let name = file_name(path);
     let (packaging, (version, key)) = match identity(&content) {
@@ -167,10 +170,16 @@ fn dpkg_deb(arguments: &[&std::ffi::OsStr]) -> Result<String, String> {
 /// Visits the programs, libraries and jars of a package, each with its path and its content.
 fn unpack(
     package: &Path,
+    packaging: Packaging,
     mut visit: impl FnMut(&str, Linked, Vec<u8>),
 ) -> Result<(), Box<dyn std::error::Error>> {
     let root = tempfile::tempdir()?;
-    dpkg_deb(&["--extract".as_ref(), package.as_ref(), root.path().as_ref()])?;
+    if packaging == Packaging::Rpm {
+        let extract = r#"rpm2archive - < "$1" | tar --extract --gzip --no-same-owner --no-same-permissions --directory "$2""#;
+        dnf::output(Command::new("sh").args(["-c", extract, "sh"]).arg(package).arg(root.path()))?;
+    } else {
+        dpkg_deb(&["--extract".as_ref(), package.as_ref(), root.path().as_ref()])?;
+    }
     for entry in walkdir::WalkDir::new(&root).sort_by_file_name() {
         let entry = entry?;
         let file = if entry.file_type().is_file() { fs::read(entry.path())? } else { continue };
@@ -181,18 +190,22 @@ fn unpack(
     Ok(())
 }
 
-fn package(path: &Path, content: Vec<u8>) -> Result<Input, Box<dyn std::error::Error>> {
+fn package(path: &Path, packaging: Packaging, content: Vec<u8>) -> Result<Input, Box<dyn std::error::Error>> {
     let (path, mut builds) = (std::path::absolute(path)?, BTreeMap::new());
-    let fields =
-        dpkg_deb(&["--show".as_ref(), "--showformat=${Package} ${Version}".as_ref(), path.as_ref()])?;
-    let (name, version) = fields.split_once(' ').ok_or("it names no package")?;
-    unpack(&path, |inside, linked, file| {
+    let (name, version) = if packaging == Packaging::Rpm {
+        dnf::release::identify(&path)?
+    } else {
+        let fields =
+            dpkg_deb(&["--show".as_ref(), "--showformat=${Package} ${Version}".as_ref(), path.as_ref()])?;
+        let (name, version) = fields.split_once(' ').ok_or("it names no package")?;
+        (name.to_owned(), version.to_owned())
+    };
+    unpack(&path, packaging, |inside, linked, file| {
         // A release may move its files from `/lib` to `/usr/lib`.
         let key = inside.trim_start_matches("usr/").split(".so.").next().unwrap_or_default();
         builds.insert(if jar::is_one(&file) { jar_version(&file, key).1 } else { key.to_owned() }, linked);
     })?;
-    let (name, version) = (name.to_owned(), Some(version.to_owned()));
-    Ok(Input { packaging: Packaging::Deb, key: name.clone(), name, version, content, builds })
+    Ok(Input { packaging, key: name.clone(), name, version: Some(version), content, builds })
 }
 
 /// The programs, libraries and jars in both versions of an update, by their build-ids.
@@ -204,10 +217,12 @@ pub fn builds(
     for (file, content) in
         update.files.iter().zip(contents).flat_map(|(file, both)| both.map(|content| (file, content)))
     {
-        if update.packaging == Packaging::Deb {
+        if update.packaging.is_packages() {
             let package = tempfile::NamedTempFile::new()?;
             fs::write(&package, content)?;
-            unpack(package.path(), |_, linked, content| drop(all.insert(linked.id, content)))?;
+            unpack(package.path(), update.packaging, |_, linked, content| {
+                all.insert(linked.id, content);
+            })?;
         } else {
             all.extend(Linked::of(file.name.as_ref(), content).map(|linked| (linked.id, content.to_vec())));
         }

@@ -4,11 +4,11 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use suture_identify::packages::DATABASES;
 use suture_os::process;
 
 /// The suffix that the kernel adds to the path of a removed or replaced file.
 pub(crate) const DELETED: &str = " (deleted)";
-const STATUS: &str = "var/lib/dpkg/status";
 
 /// The name by which settings choose a process. A service may rename its processes, but not their file.
 pub fn name(pid: i32) -> String {
@@ -31,7 +31,8 @@ pub fn is_of_system(pid: i32) -> bool {
             .is_err()
     };
     identity(&root) == identity(Path::new("/"))
-        || !root.join(STATUS).exists() && process::program(pid).is_ok_and(is_outside)
+        || !DATABASES.iter().any(|(_, path)| root.join(path).exists())
+            && process::program(pid).is_ok_and(is_outside)
 }
 
 pub(crate) fn root(pid: i32) -> PathBuf {

@@ -14,7 +14,8 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use suture_fleet_api::software::{LoadedFile, PackagedUnit, Service};
-use suture_identify::debian::Database;
+pub use suture_identify::packages::DATABASES;
+use suture_identify::packages::Database;
 use suture_livepatch::modules::Module;
 use suture_os::process;
 use suture_process::TargetProcess;

@@ -2,16 +2,23 @@
 
 use std::fmt::Debug;
 
-use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile};
+use suture_fleet_api::software::{Component, Ecosystem};
 
 use super::elf::Elf;
 use super::maven::JarFiles;
 use super::{Contents, go, maven, rust};
-use crate::debian::{Database, Ownership, Replaced};
 
 /// The packages of Debian and its derivatives.
 #[derive(Debug)]
 pub struct Debian;
+
+/// RPM packages.
+#[derive(Debug)]
+pub struct Rpm;
+
+/// The packages of Alpine and Wolfi.
+#[derive(Debug)]
+pub struct Apk;
 
 /// Go modules and the standard library.
 #[derive(Debug)]
@@ -41,8 +48,8 @@ impl Jdk {
     pub const PACKAGE: &str = "java";
 }
 
-/// Every ecosystem that identifies single files, in the order in which it sees a file.
-pub(super) const ALL: [&dyn Identifier; 4] = [&Go, &Crates, &Maven, &Debian];
+/// Every ecosystem that reads the content of a file, in order. A [`Database`](crate::packages::Database) finds packages.
+pub(super) const ALL: [&dyn Identifier; 3] = [&Go, &Crates, &Maven];
 
 /// The content of a file.
 #[derive(Clone, Copy)]
@@ -55,16 +62,6 @@ pub(super) enum Format<'a> {
     Jar(&'a dyn JarFiles, &'a str),
 }
 
-/// A loaded file as the package manager of its system knows it.
-pub struct Installation<'a> {
-    /// The packages of that system.
-    pub database: &'a Database,
-    /// Gives the MD5 digest of the content.
-    pub md5: &'a mut dyn FnMut() -> Option<String>,
-    /// When the file was removed from its path, if it was.
-    pub replaced: Option<Replaced>,
-}
-
 /// Finds the components of one ecosystem in a file.
 pub trait Identifier: Debug + Sync {
     /// The ecosystem of its components.
@@ -72,11 +69,6 @@ pub trait Identifier: Debug + Sync {
 
     /// Adds the components that the content records, and the parts whose version it doesn't record.
     fn read(&self, _content: Content<'_>, _found: &mut Contents) {}
-
-    /// Adds the installed package of a file, or the gap if it has another content. False if no package lists the file.
-    fn claim(&self, _installation: &mut Installation<'_>, _file: &mut LoadedFile) -> bool {
-        false
-    }
 
     /// The version that an operator has stated, as this ecosystem writes it. `None` if the name is not of its form.
     fn stated_version(&self, _name: &str, _version: &str) -> Option<String> {
@@ -168,38 +160,16 @@ impl Identifier for Debian {
     fn ecosystem(&self) -> Ecosystem {
         Ecosystem::Debian
     }
+}
 
-    fn claim(&self, installation: &mut Installation<'_>, file: &mut LoadedFile) -> bool {
-        let Installation { database, md5, replaced } = installation;
-        let mismatch = match database.identify(&file.path, md5, *replaced) {
-            Ownership::Unpackaged => return false,
-            Ownership::Packaged { package, source_version, replaced_by } => {
-                file.built_using = database.built_using(&package);
-                file.components.insert(0, package);
-                (file.source_version, file.replaced_by) = (source_version, replaced_by);
-                None
-            }
-            Ownership::Unverified(package) if replaced.is_some() => Some((
-                format!(
-                    "the file was replaced, and dpkg's log doesn't show which version of {package} still runs"
-                ),
-                "restart the process".to_owned(),
-            )),
-            Ownership::Unverified(package) => Some((
-                format!("its content doesn't match dpkg's digest for the installed {package}"),
-                format!("remove any diversion, run `apt-get reinstall {package}`, and restart the process"),
-            )),
-        };
-        // The package is all that there is to know about a file without other components.
-        file.gaps.retain(|gap| gap.reason != Contents::UNIDENTIFIED);
-        file.gaps.extend(mismatch.map(|(reason, remedy)| Gap::new(&file.path, reason, remedy)));
-        true
+impl Identifier for Rpm {
+    fn ecosystem(&self) -> Ecosystem {
+        Ecosystem::Rpm
     }
 }
 
-impl Installation<'_> {
-    /// Lets each ecosystem claim a file, until one does.
-    pub fn attribute(mut self, file: &mut LoadedFile) -> bool {
-        ALL.iter().any(|identifier| identifier.claim(&mut self, file))
+impl Identifier for Apk {
+    fn ecosystem(&self) -> Ecosystem {
+        Ecosystem::Apk
     }
 }

@@ -6,9 +6,9 @@ use std::io::Read as _;
 use suture_classes::jar::ReaderAt;
 use suture_fleet_api::software::{Component, Ecosystem};
 
-use super::debian::Database;
 use super::elf::Elf;
 use super::identifiers::Jdk;
+use super::packages::Database;
 
 const RELEASE_BYTES_MAX: u64 = 64 << 10;
 /// The library has a banner such as `OpenJDK 64-Bit Server VM (…) for linux-amd64 JRE (17.0.15+6), built on …`.

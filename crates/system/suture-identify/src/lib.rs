@@ -9,6 +9,8 @@ mod go;
 pub mod identifiers;
 mod jdk;
 mod maven;
+mod package;
+pub mod packages;
 mod rust;
 mod static_c;
 
@@ -80,7 +82,7 @@ impl Contents {
             static_c::read(&elf, &mut found);
         }
         found.finish(Remedy::Advice(
-            "install it from a Debian package, or accept the gap in /etc/suture/scan.toml",
+            "install it from a package of the distribution, or accept the gap in /etc/suture/scan.toml",
         ))
     }
 

@@ -28,8 +28,8 @@ const GAP: Duration = Duration::from_secs(1);
 const BYTES_MAX: usize = 1 << 20;
 /// A filter must fit into a report of 8 MiB.
 const FILTER_BYTES_MAX: usize = 6 << 20;
-/// The list depends on these files too.
-const INPUTS: [&str; 2] = ["/var/lib/dpkg/status", "/etc/suture/scan.toml"];
+/// The list depends on this file too, and on the package database.
+const SETTINGS: &str = "etc/suture/scan.toml";
 
 /// The list of a node.
 #[derive(Clone, Default, PartialEq)]
@@ -83,9 +83,12 @@ pub(super) fn keep(link: &Link, bundles: &Path) {
             listed = None;
         }
         let (daemons, leaders) = other_daemons(&mut listeners, &rules, &|pid| link.is_of_instance(pid));
-        let files = INPUTS.map(|path| {
-            std::fs::metadata(path).map(|file| (file.ino(), file.ctime(), file.ctime_nsec())).ok()
-        });
+        let stamp = |path: &str| {
+            std::fs::metadata(format!("/{path}"))
+                .map(|file| (file.ino(), file.ctime(), file.ctime_nsec()))
+                .ok()
+        };
+        let files = (stamp(SETTINGS), suture_host::software::DATABASES.map(|(_, path)| stamp(path)));
         let inputs = Some((seen.clone(), leaders, files, listeners.is_incomplete));
         if listed != inputs {
             let found = list(&groups, &daemons, bundles);

@@ -1,4 +1,4 @@
-//! Debian packages. apt's archives say which fixes are available, and advisories add what changelogs leave out.
+//! The packages of Debian and Ubuntu. apt's archives have the fixes, and advisories add what changelogs leave out.
 
 mod archives;
 mod changes;
@@ -7,31 +7,35 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use suture_builder::{Offers, Upgrade, is_rebuild};
+use suture_fleet_api::profile::Profile;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
-use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile};
+use suture_fleet_api::software::{Component, Gap, LoadedFile};
 use suture_host::Failure;
 use suture_host::pipeline::{PackageFix, Subject};
 use suture_identify::identifiers::Debian;
-use suture_proposal::advisories::Matches;
-use suture_proposal::update::Step;
+use suture_proposal::advisories::{Advised, Matches};
 
-pub(crate) use self::archives::Archives;
+pub(super) use self::archives::AptLists;
+use super::packages::{self, Archives};
 use super::{Job, Lookup, Registry, Rehearsal};
 use crate::Progress;
 
 const LOG_ITEMS_MAX: usize = 200;
-/// OSV names a release by its number.
-const RELEASES: [(&str, u8); 6] =
-    [("buster", 10), ("bullseye", 11), ("bookworm", 12), ("trixie", 13), ("forky", 14), ("duke", 15)];
 
 impl Registry for Debian {
     fn name(&self) -> &'static str {
         "Debian"
     }
 
-    fn needs_advisories(&self) -> bool {
-        false
+    fn needs_advisories(
+        &self,
+        package: &Component,
+        _: &LoadedFile,
+        profile: Profile<'_>,
+        archives: &Archives,
+    ) -> bool {
+        !archives.serve(package, profile)
     }
 
     fn look_up(
@@ -42,53 +46,47 @@ impl Registry for Debian {
         progress: &dyn Progress,
     ) {
         if refreshes {
-            archives.refresh(progress);
+            archives.apt.refresh(progress);
         }
-        archives.look_up(packages.iter().map(|package| package.name.as_str()).collect());
+        let names = packages.iter().map(|package| package.name.as_str()).collect();
+        archives.apt.look_up(Profile::of(&archives.release).codename(), names);
     }
 
     /// The distribution knows the source of its files, and of the jars in them.
-    fn answers_for_file(&self, package: &Component, release: &str, archives: &Archives) -> bool {
-        archives.listing(package, release).is_ok_and(|listing| listing.is_of_distribution)
+    fn answers_for_file(
+        &self,
+        package: &Component,
+        file: &LoadedFile,
+        profile: Profile<'_>,
+        archives: &Archives,
+    ) -> bool {
+        if archives.serve(package, profile) {
+            archives.apt.listing(package).is_ok_and(|listing| listing.is_of_distribution)
+        } else {
+            packages::is_of_distribution(package, file, profile)
+        }
     }
 
     fn find_fixes(&self, package: &Component, file: &LoadedFile, lookup: &mut Lookup<'_>) -> Matches {
-        let mut matches = Matches { gaps: lookup.archives.gaps(), ..Matches::default() };
-        let listing =
-            lookup.archives.listing(package, lookup.release).map_err(|gap| matches.gaps.push(gap)).ok();
-        let is_of_distribution = listing.as_ref().is_none_or(|listing| listing.is_of_distribution);
-        let mut impacts = BTreeMap::new();
-        if is_of_distribution {
-            impacts = advised(package, file, lookup, &mut matches.gaps);
-        }
-        let upgrade = listing.and_then(|listing| listing.upgrade);
-        let newest = upgrade.as_ref().map_or(&package.version, |upgrade| &upgrade.version);
-        if let Some(installed) =
-            file.replaced_by.as_ref().filter(|installed| self.is_later(installed, newest))
-        {
-            let reason = format!("it was replaced by {} {installed}, which no archive has", package.name);
-            matches.gaps.push(Gap::new(&file.path, reason, "restart the process"));
-        }
-        if let Some(upgrade) = upgrade {
-            let waiting = Waiting { package, upgrade, is_of_distribution };
-            let holes = waiting.fixes(&impacts, lookup, &mut matches);
-            let to = waiting.upgrade.version;
-            impacts.extend(holes.iter().map(|id| (id.clone(), Impact::FixedIn(to.clone()))));
-            if !holes.is_empty() {
-                matches.steps.push(Step {
-                    from: package.clone(),
-                    to: Some(to),
-                    holes: holes.into_iter().collect(),
-                    fixes: BTreeMap::new(),
-                });
-            }
-        }
-        let finding = |(id, impact)| ComponentFinding { id, component: package.clone(), impact };
-        matches.findings.extend(impacts.into_iter().map(finding));
+        let (mut matches, is_of_distribution) = if lookup.archives.serve(package, lookup.profile) {
+            by_archives(package, file, lookup)
+        } else {
+            (
+                packages::by_advisories(
+                    self,
+                    (package, file),
+                    lookup,
+                    &lookup.archives.absence(lookup.profile),
+                ),
+                true,
+            )
+        };
         for library in file.built_using.iter().filter(|_| is_of_distribution) {
             // Only a rebuild of the package brings the fix of a library, and a waiting one is an update or a gap.
-            let ids = of_source(library, file, lookup, &mut matches.gaps).into_keys();
-            matches.findings.extend(ids.map(|id| ComponentFinding {
+            let Advised { impacts, mut gaps, .. } =
+                packages::advised(library, &LoadedFile::default(), lookup);
+            matches.gaps.append(&mut gaps);
+            matches.findings.extend(impacts.into_keys().map(|id| ComponentFinding {
                 id,
                 component: library.clone(),
                 impact: Impact::Deferred,
@@ -97,15 +95,15 @@ impl Registry for Debian {
         matches
     }
 
-    fn subject<'a>(&self, package: &'a Component, _file: &'a LoadedFile) -> &'a str {
-        &package.source
-    }
-
-    fn upgrade(&self, package: &Component, _to: &str) -> String {
-        format!("run `sudo apt-get install --only-upgrade {}`, and restart the process", package.name)
+    fn upgrade(&self, package: &Component, to: &str) -> String {
+        let pro = if is_of_pro(to) { "enable Ubuntu Pro's archives, " } else { "" };
+        format!("{pro}{}", packages::upgrade(package, to))
     }
 
     fn obstacle(&self, job: &Job<'_>) -> Option<String> {
+        if let Some(why) = job.unavailable {
+            return Some(why.to_owned());
+        }
         let [from, to] = [&job.from.version, job.to]
             .map(|version| version.rsplit_once('-').map_or(version, |(upstream, _)| upstream));
         (from != to && !job.sources.new_releases && !job.target.is_jar()).then(|| {
@@ -125,30 +123,42 @@ impl Registry for Debian {
     }
 }
 
-/// What Debian's advisories say about the source of a package.
-fn advised(
-    package: &Component,
-    file: &LoadedFile,
-    lookup: &Lookup<'_>,
-    gaps: &mut Vec<Gap>,
-) -> BTreeMap<String, Impact> {
-    let version = file.source_version.clone().unwrap_or_else(|| package.version.clone());
-    of_source(&Component { name: package.source.clone(), version, ..package.clone() }, file, lookup, gaps)
+/// Whether a version is published only in Ubuntu Pro's archives.
+fn is_of_pro(version: &str) -> bool {
+    version.contains("~esm") || version.contains("+esm")
 }
 
-fn of_source(
-    source: &Component,
-    file: &LoadedFile,
-    lookup: &Lookup<'_>,
-    gaps: &mut Vec<Gap>,
-) -> BTreeMap<String, Impact> {
-    let Some((_, number)) = RELEASES.iter().find(|(codename, _)| *codename == lookup.release) else {
-        return BTreeMap::new();
+/// Judges a package of this machine's release. Also returns whether it may be the distribution's.
+fn by_archives(package: &Component, file: &LoadedFile, lookup: &mut Lookup<'_>) -> (Matches, bool) {
+    let mut remarks = Matches { gaps: lookup.archives.apt.gaps(), ..Matches::default() };
+    let listing = lookup.archives.apt.listing(package).map_err(|gap| remarks.gaps.push(gap)).ok();
+    let is_of_distribution = listing.as_ref().is_none_or(|listing| listing.is_of_distribution);
+    let mut advised =
+        if is_of_distribution { packages::advised(package, file, lookup) } else { Advised::default() };
+    let upgrade = listing.and_then(|listing| listing.upgrade);
+    let newest = upgrade.as_ref().map_or(&package.version, |upgrade| &upgrade.version);
+    if let Some(installed) = file.replaced_by.as_ref().filter(|installed| Debian.is_later(installed, newest))
+    {
+        let reason = format!("it was replaced by {} {installed}, which no archive has", package.name);
+        remarks.gaps.push(Gap::new(&file.path, reason, "restart the process"));
+    }
+    let update = upgrade.map(|upgrade| {
+        let waiting = Waiting { package, upgrade, is_of_distribution };
+        let holes = waiting.fixes(&advised.impacts, lookup, &mut remarks);
+        let to = waiting.upgrade.version;
+        advised.impacts.extend(holes.iter().map(|id| (id.clone(), Impact::FixedIn(to.clone()))));
+        (to, holes.into_iter().collect())
+    });
+    let needs_pro =
+        advised.impacts.values().any(|impact| matches!(impact, Impact::FixedIn(to) if is_of_pro(to)));
+    let unavailable = if needs_pro {
+        "the fix is in Ubuntu Pro's archives, which this machine doesn't have"
+    } else {
+        "no archive of this machine has the fix"
     };
-    let mut matches = lookup.advisories.matches(&format!("Debian:{number}"), source, file);
-    gaps.append(&mut matches.gaps);
-    let of_release = |impact| if impact == Impact::Unfixed { Impact::Deferred } else { impact };
-    matches.findings.into_iter().map(|finding| (finding.id, of_release(finding.impact))).collect()
+    advised.gaps.append(&mut remarks.gaps);
+    let matches = packages::conclude(&Debian, (package, file), advised, update, unavailable);
+    (Matches { log: remarks.log, ..matches }, is_of_distribution)
 }
 
 /// Debian fixes a toolchain or a library without changing its upstream version, by which a linked `component` is judged.
@@ -158,30 +168,16 @@ pub(crate) fn credit_backports(
     lookup: &Lookup<'_>,
     matches: &mut Matches,
 ) {
-    for library in file.built_using.iter().filter(|_| component.ecosystem != Ecosystem::Debian) {
-        let [first, used] = ["0", &library.version].map(|version| {
-            of_source(
-                &Component { version: version.to_owned(), ..library.clone() },
-                file,
-                lookup,
-                &mut Vec::new(),
-            )
-        });
+    for library in &file.built_using {
         let upstream = library.version.rsplit_once('-').map_or(&*library.version, |(upstream, _)| upstream);
-        let is_same = upstream
-            .rsplit(':')
-            .next()
-            .is_some_and(|number| number.starts_with(component.version.trim_start_matches('v')));
-        let is_fixed = |id: &String| is_same && first.contains_key(id) && !used.contains_key(id);
-        for finding in matches.findings.iter_mut().filter(|finding| is_fixed(&finding.id)) {
-            finding.impact =
-                Impact::NotAffected(format!("Debian has fixed it in {} {}", library.name, library.version));
+        let number = upstream.rsplit(':').next().unwrap_or_default();
+        if number.starts_with(component.version.trim_start_matches('v')) {
+            packages::credit(
+                matches,
+                &packages::advised(library, &LoadedFile::default(), lookup).absent,
+                library,
+            );
         }
-        for step in &mut matches.steps {
-            step.holes.retain(|id| !is_fixed(id));
-            step.fixes.retain(|id, _| !is_fixed(id));
-        }
-        matches.steps.retain(|step| !step.holes.is_empty());
     }
 }
 
@@ -213,7 +209,7 @@ impl Waiting<'_> {
             if !is_security && Offers::embeds_others(&package.name, to) {
                 gap("it was rebuilt with newer static libraries, which may have security fixes");
             }
-        } else if let Some(news) = lookup.archives.news(package, to, lookup.progress) {
+        } else if let Some(news) = lookup.archives.apt.news(package, to, lookup.progress) {
             fixed = changes::vulnerabilities(&news);
             is_security |= changes::mention_security(&news);
             for (id, impact) in advised {
@@ -221,7 +217,9 @@ impl Waiting<'_> {
                     fixed.entry(id.clone()).or_default();
                 }
             }
-            if fixed.is_empty() && !is_security && !self.is_of_distribution {
+            if news.is_partial && !(lookup.has_advisories && self.is_of_distribution) {
+                gap("the changelog of its update doesn't reach back to the running version");
+            } else if fixed.is_empty() && !is_security && !self.is_of_distribution {
                 gap("its vendor has an update, and doesn't say whether that fixes vulnerabilities");
             }
             matches.log =

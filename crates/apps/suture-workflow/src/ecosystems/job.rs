@@ -25,6 +25,8 @@ pub(crate) struct Job<'a> {
     pub(crate) target: &'a Target,
     pub(crate) from: &'a Component,
     pub(crate) to: &'a str,
+    /// Why this machine can't get that version.
+    pub(crate) unavailable: Option<&'a str>,
     /// The earlier steps of the same file, which the build must contain too.
     pub(crate) taken: &'a [Step],
     /// The services of this machine.
@@ -49,7 +51,16 @@ impl<'a> Job<'a> {
         }
         let ecosystem = registry(from.ecosystem)
             .ok_or_else(|| format!("{name} is of a kind that only a later `suture` knows"))?;
-        Ok(Self { ecosystem, target, from, to, taken: &[], local: &[], sources })
+        Ok(Self {
+            ecosystem,
+            target,
+            from,
+            to,
+            unavailable: step.unavailable.as_deref(),
+            taken: &[],
+            local: &[],
+            sources,
+        })
     }
 
     /// A local process that runs the file.

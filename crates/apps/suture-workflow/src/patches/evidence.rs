@@ -261,7 +261,13 @@ mod tests {
         Target {
             path: path.into(),
             build: path.into(),
-            steps: vec![Step { from, to: Some("2".into()), holes, fixes: BTreeMap::new() }],
+            steps: vec![Step {
+                from,
+                to: Some("2".into()),
+                holes,
+                fixes: BTreeMap::new(),
+                unavailable: None,
+            }],
         }
     }
 

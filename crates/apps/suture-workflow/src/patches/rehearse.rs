@@ -188,7 +188,7 @@ fn of_old_files(
     let bundled = suture_host::bundles::open(Path::new(BUNDLE), bundle)?.1.update.ok_or_else(unknown)?;
     let names: Vec<_> = bundled.update.files.iter().map(|file| file.name.as_str()).collect();
     let (settings, warning) = match bundled.update.packaging {
-        Packaging::Deb => (rehearsal::of_package(update, service), None),
+        Packaging::Deb | Packaging::Rpm => (rehearsal::of_package(update, service), None),
         Packaging::File => write(&work.join("program"), 0o755, bundled.contents[0][0])
             .map(|()| (Some(rehearsal::of_program()), None))?,
         Packaging::Jars => {

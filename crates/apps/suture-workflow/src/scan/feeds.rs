@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use suture_advisory::incoming::{BYTES_MAX, Header, Published};
+use suture_fleet_api::profile::Profile;
 use suture_fleet_api::scan::AdvisorySource;
 use suture_fleet_api::software::{Component, Gap};
 use suture_host::files;
@@ -47,6 +48,8 @@ pub(super) struct Feeds {
     /// The files that were read. Their advisories about other packages may have a severity that is missing.
     indexes: Vec<(PathBuf, Form, Index)>,
     exploited: BTreeSet<String>,
+    /// The releases of distributions for which there is any advisory.
+    releases: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -58,7 +61,7 @@ struct Feed {
 
 impl Feeds {
     pub(super) fn read<'a>(
-        components: impl Iterator<Item = &'a Component>,
+        components: impl Iterator<Item = (&'a Component, Profile<'a>)>,
         sources: &Sources,
         data: Data,
         progress: &dyn Progress,
@@ -70,11 +73,11 @@ impl Feeds {
         };
         let mut feeds =
             Self { folder: folder.to_owned(), is_folder_complete: server.is_none(), ..Self::default() };
-        for component in components {
+        for (component, profile) in components {
             feeds.wanted.extend([&component.name, &component.source].map(|name| Advisories::key(name)));
-            feeds
-                .by_ecosystem
-                .extend(registry(component.ecosystem).map(|known| (known.name(), Feed::default())));
+            feeds.by_ecosystem.extend(
+                registry(component.ecosystem).and_then(|known| Some((known.feed(profile)?, Feed::default()))),
+            );
         }
         let cache =
             files::cache(None).ok().filter(|_| !is_root() && sources.cache == Path::new(Sources::CACHE));
@@ -212,10 +215,13 @@ impl Feeds {
         for key in keys.into_iter().chain(header.cves().map(str::to_owned)) {
             index.entries.entry(key).or_default().push(position);
         }
+        index.releases.extend(header.packages().map(|(ecosystem, _)| ecosystem));
         // An advisory for several ecosystems is in the archive of each, so it shows for none that its archive is here.
+        // Each of Wolfi's advisories is for Chainguard too.
         let ecosystems: BTreeSet<_> = header
             .packages()
             .filter_map(|(ecosystem, _)| ecosystem.split(':').next().map(str::to_owned))
+            .filter(|ecosystem| ecosystem != "Chainguard")
             .collect();
         if let Ok([ecosystem]) = <[String; 1]>::try_from(Vec::from_iter(ecosystems)) {
             // Go's repository has the year 1 in place of a date.
@@ -233,6 +239,7 @@ impl Feeds {
     fn count(&mut self, index: &Index, (form, archive): (Form, &Path), file: Option<&Metadata>) {
         let modified = file.and_then(|file| file.modified().ok());
         let fetched = modified.and_then(|time| Timestamp::try_from(time).ok()).unwrap_or_default();
+        self.releases.extend(index.releases.iter().cloned());
         for (ecosystem, (count, newest)) in &index.ecosystems {
             let Some(feed) = self.by_ecosystem.get_mut(ecosystem.as_str()) else { continue };
             let empty = AdvisorySource { ecosystem: ecosystem.clone(), count: 0, newest: None, fetched };
@@ -261,26 +268,44 @@ impl Feeds {
     }
 
     /// Why a file can't count as checked against the advisories of an ecosystem.
-    pub(super) fn gap(&self, registry: &dyn Registry, component: &Component, path: &str) -> Option<Gap> {
-        let (ecosystem, only) = (registry.name(), registry.only_package());
+    ///
+    /// Advisories that are not `required` may be missing, but not stale.
+    pub(super) fn gap(
+        &self,
+        registry: &dyn Registry,
+        (component, profile): (&Component, Profile<'_>),
+        path: &str,
+        required: bool,
+    ) -> Option<Gap> {
+        let (ecosystem, only) = (registry.feed(profile)?, registry.only_package());
+        let release = profile.osv_ecosystem().filter(|_| component.ecosystem.is_package());
+        let lacks_release =
+            release.filter(|release| !self.releases.contains(release) && !self.releases.contains(ecosystem));
         let feed = self.by_ecosystem.get(ecosystem);
-        let name = only.map_or(ecosystem.to_owned(), |_| format!("{} {}", component.name, component.version));
+        let name = only.map_or(lacks_release.clone().unwrap_or_else(|| ecosystem.to_owned()), |_| {
+            format!("{} {}", component.name, component.version)
+        });
         let is_covered = only.is_none_or(|package| self.advisories.has_package(ecosystem, package));
         let mut reason = match feed.and_then(|feed| self.main(feed)).filter(|_| is_covered) {
-            Some((Form::Files, _)) if registry.needs_advisories() && !self.is_folder_complete => {
+            // OSV drops a release when its support ends.
+            Some((form, _)) if lacks_release.is_some() && (required || form == Form::Archive) => {
+                format!("there are no advisories for {name}")
+            }
+            Some((Form::Files, _)) if required && !self.is_folder_complete => {
                 format!("there is no archive of the advisories for {name}, only single files")
             }
             Some((form, source)) => {
                 format!("the advisories for {name} are stale: {}", staleness(form, source)?)
             }
-            None if registry.needs_advisories() => format!("there are no advisories for {name}"),
+            None if required => format!("there are no advisories for {name}"),
             None => return None,
         };
         if let Some(why) = feed.and_then(|feed| feed.download_failure.as_ref()) {
             reason = format!("{reason}, and the download has failed: {why}");
         }
         let remedy = format!(
-            "put {OSV}/{ecosystem}/all.zip below {}, or name a mirror or a complete directory with --advisories",
+            "put {OSV}/{}/all.zip below {}, or name a mirror or a complete directory with --advisories",
+            ecosystem.replace(' ', "%20"),
             self.folder.display()
         );
         Some(Gap::new(path, reason, remedy))

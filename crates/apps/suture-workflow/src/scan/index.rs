@@ -21,6 +21,8 @@ pub(super) struct Index {
     pub(super) entries: BTreeMap<String, Vec<u64>>,
     /// For each ecosystem, the number of its advisories and the date of the newest.
     pub(super) ecosystems: BTreeMap<String, (u64, Option<Timestamp>)>,
+    /// The ecosystems with their releases, such as `Alpine:v3.20`.
+    pub(super) releases: BTreeSet<String>,
 }
 
 impl Index {
@@ -45,7 +47,7 @@ impl IndexFile {
         let state = (found.dev(), found.ino(), found.len(), found.ctime(), found.ctime_nsec());
         (is_settled && cache.is_absolute()).then(|| Self {
             path: cache.join(format!("advisories/{name:.12}.index")),
-            stamp: format!("{} with ids {state:?}", env!("CARGO_PKG_VERSION")),
+            stamp: format!("{} with releases {state:?}", env!("CARGO_PKG_VERSION")),
         })
     }
 

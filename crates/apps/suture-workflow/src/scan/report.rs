@@ -96,7 +96,7 @@ impl Report {
                 .iter()
                 .find_map(|update| update.changed_input(&fix.record.as_ref()?.update, &file.build, id))
         };
-        for Running { service, pids, .. } in running {
+        for Running { service, pids, in_container } in running {
             let mut rows = BTreeMap::new();
             for pid in pids {
                 let patches = in_process(fixes, service, *pid);
@@ -147,7 +147,7 @@ impl Report {
                             stale,
                             doubt,
                             unconfirmed: unconfirmed.map(str::to_owned),
-                            ..Row::of(scan, service, judged)
+                            ..Row::of(scan, service, judged, *in_container)
                         });
                     row.pids.push(*pid);
                 }
@@ -236,11 +236,20 @@ impl Row {
         })
     }
 
-    fn of(scan: &Scan, service: &Service, Judged { verdict, file, finding }: Judged<'_>) -> Self {
+    fn of(
+        scan: &Scan,
+        service: &Service,
+        Judged { verdict, file, finding }: Judged<'_>,
+        in_container: bool,
+    ) -> Self {
         let fixed_in = if let Impact::FixedIn(to) = &finding.impact { Some(to.clone()) } else { None };
+        let is_package = finding.component.ecosystem.is_package();
         let next = match (registry(finding.component.ecosystem).zip(fixed_in.as_ref()), &file.replaced_by) {
-            (Some((_, to)), Some(installed)) if to == installed => {
+            (Some((registry, to)), Some(installed)) if is_package && !registry.is_later(to, installed) => {
                 "restart the process, since the fix is installed".to_owned()
+            }
+            (Some((_, to)), _) if is_package && in_container => {
+                format!("deploy an image with {} {to} or later", finding.component.name)
             }
             (Some((registry, to)), _) => registry.upgrade(&finding.component, to),
             (None, _) => {

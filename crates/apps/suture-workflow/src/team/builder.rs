@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use suture_builder::System;
-use suture_fleet_api::software::{LoadedFile, Service, SoftwareView};
+use suture_fleet_api::software::{Ecosystem, LoadedFile, Service, SoftwareView};
 use suture_host::Failure;
 use suture_host::audit::act::INTERRUPTED;
 use suture_proposal::rehearsal;
@@ -164,9 +164,12 @@ impl<'a> Builder<'a> {
     /// The twin of a file, and for a program the system in which it is rehearsed.
     fn prepare(&mut self, service: &Service, file: &LoadedFile) -> Result<(), Failure> {
         let is_jar = |file: &LoadedFile| Path::new(&file.path).extension().is_some_and(|own| own == "jar");
-        let Some(package) =
-            file.package().filter(|own| is_plain(&own.name) && is_plain(&own.version) && !is_jar(file))
-        else {
+        let Some(package) = file.package().filter(|own| {
+            own.ecosystem == Ecosystem::Debian
+                && is_plain(&own.name)
+                && is_plain(&own.version)
+                && !is_jar(file)
+        }) else {
             return Ok(());
         };
         let (sources, is_program, is_jvm) =

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use suture_bundle::update::Packaging;
 use suture_fleet_api::instance::is_instance;
 use suture_fleet_api::proposal::{Proposal, Readiness};
 use suture_fleet_api::scan::ScanVerdict;
@@ -180,7 +179,7 @@ impl Member<'_> {
 fn new_files(name: &str, bundle: &[u8]) -> Result<Vec<LoadedFile>, Failure> {
     let bundled = suture_host::bundles::open(name.as_ref(), bundle)?.1.update;
     let mut files = Vec::new();
-    for bundled in bundled.iter().filter(|bundled| !matches!(bundled.update.packaging, Packaging::Deb)) {
+    for bundled in bundled.iter().filter(|bundled| !bundled.update.packaging.is_packages()) {
         for (file, [_, new]) in bundled.update.files.iter().zip(&bundled.contents) {
             let path = file.name.as_str().replace(&file.old.version, &file.new.version);
             let (components, _, linked) = Contents::of_file(new, &path).into_parts();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_fleet_api::software::{Ecosystem, LoadedFile, Service};
+use suture_fleet_api::software::{LoadedFile, Service};
 use suture_fleet_api::view::{FleetView, RolloutState};
 use suture_host::Failure;
 use suture_proposal::bundle::Opened;
@@ -60,7 +60,7 @@ impl Member<'_> {
             let is_complete = rollout(&fleet, &proposal.name) == Some(RolloutState::Completed);
             let will_change = |file: &LoadedFile| {
                 proposal.builds.contains(&file.build)
-                    && file.components.iter().any(|component| component.ecosystem != Ecosystem::Debian)
+                    && file.components.iter().any(|component| !component.ecosystem.is_package())
                     && (!is_complete || file.raised.is_empty() && file.ported.is_empty())
             };
             let is_needed = running().flat_map(|service| &service.files).any(will_change);
@@ -92,8 +92,7 @@ impl Member<'_> {
 fn patched(file: &LoadedFile, Opened { record, facts, .. }: &Opened) -> Option<LoadedFile> {
     facts.iter().find(|facts| facts.old_build_id == file.build)?;
     let raised = record.raised_in(&file.build).iter();
-    let raised =
-        raised.filter(|raised| raised.ecosystem != Ecosystem::Debian && !file.components.contains(raised));
+    let raised = raised.filter(|raised| !raised.ecosystem.is_package() && !file.components.contains(raised));
     let raised = Vec::from_iter(raised.cloned().collect::<BTreeSet<_>>());
     let ported = ported(&file.build, [(&record.update, &record.fates)].into_iter());
     (!raised.is_empty() || !ported.is_empty()).then(|| LoadedFile { raised, ported, ..file.clone() })

@@ -32,7 +32,7 @@ pub(crate) struct DiffArgs {
 
     /// Make a full update instead, which a rollout installs with a restart
     ///
-    /// Old and new are each a program in any language, a Debian package, or a directory of packages.
+    /// Old and new are each a program in any language, a Debian or RPM package, or a directory of packages.
     /// The file holds both versions, and goes into a dossier and a bundle as a delta does.
     #[arg(long, conflicts_with_all = ["data", "types", "on", "ignore_symbol", "classes", "on_load"])]
     pub(crate) full_update: bool,

@@ -31,7 +31,7 @@ pub(super) fn make(args: &DiffArgs, console: &Console) -> Result<Exit, Failure> 
         .map_err(|why| {
             Failure::usage("no full update can be made of these files")
                 .why(&why)
-                .help("name two programs, Debian packages or jars, or two directories of packages or jars")
+                .help("name two programs, packages or jars, or two directories of packages or jars")
         })?;
     drop(progress);
     output.as_ref().map_or(Ok(()), |output| output.write(&file))?;

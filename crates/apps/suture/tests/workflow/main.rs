@@ -60,6 +60,7 @@ scenarios! {
     fix_outside_the_jar
     fix_overview
     fix_packaged_jar
+    fix_rpm_contents
     identify_contents
     identify_upgraded
     join_groups
@@ -68,12 +69,16 @@ scenarios! {
     restart_go
     restart_jars
     restart_packages
+    restart_rpm
     restart_stored
     sandboxed_crate
+    scan_containers
     scan_debian
     scan_imports
     scan_jdk
     scan_linked
+    scan_rpm
+    scan_ubuntu
     team_builder
     team_exposure
     team_go_checkout

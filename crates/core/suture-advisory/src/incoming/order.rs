@@ -1,5 +1,6 @@
 //! The order of versions in each ecosystem. A comparison fails if it would have to guess.
 
+mod apk;
 mod debian;
 mod maven;
 
@@ -14,13 +15,16 @@ pub fn compare(ecosystem: &str, one: &str, other: &str) -> Option<Ordering> {
     }
     let is_version = |text: &str| {
         (1..=VERSION_BYTES_MAX).contains(&text.len())
-            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_+~:".contains(&byte))
+            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_+~:^".contains(&byte))
     };
     match ecosystem.split(':').next()? {
         _ if !is_version(one) || !is_version(other) => None,
+        "Red Hat" | "AlmaLinux" | "Rocky Linux" => Some(rpm_version::rpm_evr_compare(one, other)),
+        _ if one.contains('^') || other.contains('^') => None,
+        "Alpine" | "Wolfi" => apk::compare(one, other),
         "Go" | "crates.io" => semantic(one, other),
         "Maven" => maven::compare(one, other),
-        "Debian" => debian::compare(one, other),
+        "Debian" | "Ubuntu" => debian::compare(one, other),
         "Bitnami" => Some(of_java(one)?.cmp(&of_java(other)?)),
         _ => None,
     }

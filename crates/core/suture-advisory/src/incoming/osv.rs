@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::words::{WORDS_MAX, is_class_name, words};
-use super::{Published, compare, items, text};
+use super::{Published, compare, distributions, items, text};
 
 /// One package of an advisory.
 #[derive(Debug, Clone)]
@@ -80,7 +80,7 @@ pub(super) fn ecosystem(name: &str) -> String {
         "maven" => "Maven".to_owned(),
         "crates.io" | "cargo" => "crates.io".to_owned(),
         "debian" => format!("Debian{release}"),
-        _ => name.to_owned(),
+        _ => distributions::release(name),
     }
 }
 
@@ -132,6 +132,11 @@ impl Package {
             }
         }
         result
+    }
+
+    /// A version that it names as fixed.
+    pub fn any_fix(&self) -> Option<&str> {
+        self.ranges.iter().flatten().find(|event| matches!(event, Event::Fixed(_))).map(Event::version)
     }
 
     /// Whether the changes of this release may have introduced the vulnerability. Those include its pre-releases.
@@ -278,7 +283,7 @@ fn blames_toolchain(text: &str) -> bool {
 }
 
 pub(super) fn read(file: &Value) -> Result<Published, String> {
-    let affected = items(&file["affected"]);
+    let affected = distributions::affected(file);
     let packages: Vec<_> = affected.clone().map(Package::read).collect::<Result<_, _>>()?;
     let name = packages.first().map_or("", |first| &first.name);
     let own = packages.iter().filter(|package| package.name == name);
@@ -291,16 +296,14 @@ pub(super) fn read(file: &Value) -> Result<Published, String> {
     let title = ["summary", "details", "id"].into_iter().find_map(|key| text(&file[key]).lines().next());
     // RustSec has notices of unmaintained crates in the same form.
     let is_void = !text(&file["withdrawn"]).is_empty()
-        || file["affected"][0]["database_specific"]["informational"] == "unmaintained";
+        || file["affected"][0]["database_specific"]["informational"] == "unmaintained"
+        || distributions::is_bug_fix(file);
     let is_maven = file["affected"][0]["package"]["ecosystem"] == "Maven";
     let published = Published {
         id: text(&file["id"]).to_owned(),
-        ids: ids.clone().flat_map(|id| text(id).trim_start_matches("DEBIAN-").parse()).collect(),
+        ids: distributions::ids(file).into_iter().flat_map(str::parse).collect(),
         aliases: ids.map(|id| text(id).to_owned()).collect(),
-        stated_rating: match &*text(&file["database_specific"]["severity"]).to_ascii_lowercase() {
-            "moderate" => Some("medium"),
-            word => ["low", "medium", "high", "critical"].into_iter().find(|known| *known == word),
-        },
+        stated_rating: distributions::stated_rating(file),
         title: title.unwrap_or_default().to_owned(),
         program: if name.is_empty() { text(&file["affected"][0]["ranges"][0]["repo"]) } else { name }
             .to_owned(),

@@ -3,6 +3,7 @@
 mod advisories;
 mod daemons;
 mod files;
+mod packages;
 mod restart;
 mod stored;
 mod versions;

@@ -25,6 +25,41 @@ fn packages_are_in_the_order_of_dpkg() {
 }
 
 #[test]
+fn packages_are_in_the_order_of_rpm() {
+    let all = "1.0-1 0:1.0-1 1.00-1 1.0~rc1-1 1.0~~-1 1.0^git1-1 1.0^-1 1.0a-1 1.0.a-1 1.0.1-1 1_0-1 1.10-1 1:0.1-1 10:0-1 \
+               1.0-1.el9 1.0-1.el9_6.1 1.0-1.el9_10 1.0-1.el9.alma.1 1.0-1.module+el9.4.0+21+ab 1.0-01 a-1 99999999999999999999999-1";
+    let pairs: Vec<_> =
+        all.split(' ').flat_map(|one| all.split(' ').map(move |other| (one, other))).collect();
+    let script = pairs
+        .iter()
+        .map(|(one, other)| format!("print(rpm.vercmp('{one}', '{other}') .. ' ')"))
+        .collect::<Vec<_>>();
+    let output =
+        Command::new("rpm").args(["--eval", &format!("%{{lua: {} }}", script.join(" "))]).output().unwrap();
+    let answers = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(answers.split_whitespace().count(), pairs.len());
+    for ((one, other), answer) in pairs.into_iter().zip(answers.split_whitespace()) {
+        assert_eq!(
+            compare("AlmaLinux:9", one, other),
+            Some(answer.parse::<i8>().unwrap().cmp(&0)),
+            "{one} {other}"
+        );
+    }
+}
+
+#[test]
+fn apk_orders_suffixes_letters_and_leading_zeros() {
+    let all = "1_rc1 1 1-r0 1-r9 1-r10 1~ab 1_git 1_git2 1_p1 1_p1_p1 1a 1b 1.0 1.01 1.1_alpha 1.1_beta2 1.1_pre 1.1_rc 1.1 1.2 1.10 2";
+    let all: Vec<_> = all.split(' ').collect();
+    for (index, one) in all.iter().enumerate() {
+        assert!(all[index + 1..].iter().all(|other| order("Alpine:v3.20", one, other) == "<"), "{one}");
+    }
+    for invalid in ["1.", "1..2", "1-1", "1_x", "1ab", "v1", "1-r", "1~"] {
+        assert_eq!(compare("Wolfi", invalid, "1"), None, "{invalid}");
+    }
+}
+
+#[test]
 fn a_preview_of_java_precedes_its_release_and_a_fourth_number_follows_it() {
     let all = [
         "1.8.0",

@@ -4,6 +4,8 @@ use std::fmt::{self, Display};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use suture_fleet_api::profile::PackageManager;
+use suture_identify::packages::host;
 use thiserror::Error;
 
 use crate::package_file::PackageFile;
@@ -150,10 +152,15 @@ impl PackageError {
             Self::OtherJar { .. } => {
                 "build it from its own source with --source, or compare two files with `suture diff`"
             }
-            Self::ToolMissing { name } if name == "mvn" => "run `apt-get install maven`",
-            Self::ToolMissing { name } if name == "javac" => "run `apt-get install default-jdk-headless`",
+            Self::ToolMissing { name } if name == "mvn" => return host::install_advice(&["maven"]),
+            Self::ToolMissing { name } if name == "javac" => {
+                return host::install_advice(&[host::tool_package("default-jdk-headless")]);
+            }
             Self::NotRoot => "run it with sudo; nothing is installed in the system itself",
             Self::UnknownDistribution => "build from source with --source, --run and --artifact",
+            Self::ToolMissing { .. } if host::manager() != Some(PackageManager::Apt) => {
+                "build the package on a machine with its release of Debian or Ubuntu"
+            }
             Self::ToolMissing { .. } => "run `apt-get install dpkg-dev`",
             Self::NoNetwork { .. } => {
                 "check that `apt-get update` works, or make the delta on another machine with --package NAME=VERSION"

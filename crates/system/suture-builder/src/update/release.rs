@@ -21,12 +21,13 @@ impl Order {
         let directory = sides[1].clone();
         let obstacle = match (self.changes().next().map(|(from, _)| from.ecosystem), self.files.as_slice()) {
             (Some(Ecosystem::Debian), _) => package::fetch_packages(self, &sides)?,
+            (Some(Ecosystem::Rpm), _) => package::dnf::release::fetch(self, &sides)?,
             (Some(Ecosystem::Maven), _) => package::fetch_jars(self, &sides)?,
             (Some(Ecosystem::Go), [program]) => {
                 sides = sides.map(|side| side.join(super::file_name(program.path.as_ref())));
                 go::build(program, &sides, on_step)?
             }
-            _ => return Err(failed("it takes Debian packages, jars or one Go program")),
+            _ => return Err(failed("it takes Debian or RPM packages, jars or one Go program")),
         };
         if let Some(obstacle) = obstacle {
             return Ok(obstacle);

@@ -1,8 +1,10 @@
 //! Installs either version of a full update. Each call can be repeated after it was interrupted.
 
+mod dnf;
 mod dpkg;
 mod file;
 mod location;
+mod tools;
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -80,14 +82,20 @@ impl<'a> Installation<'a> {
     }
 
     fn staged(&self, index: usize, side: Side) -> PathBuf {
-        let ending = if self.update().packaging == Packaging::Deb { ".deb" } else { "" };
+        let ending = match self.update().packaging {
+            Packaging::Deb => ".deb",
+            Packaging::Rpm => ".rpm",
+            Packaging::File | Packaging::Jars => "",
+        };
         self.directory.join(side.name()).join(format!("{}{ending}", self.update().files[index].name))
     }
 
     /// The files that an installer replaces. A package manager or a command has none.
     fn places(&self, installer: &Installer, location: &Location) -> Result<Vec<Place<'_>>, String> {
         match (installer, self.update().packaging) {
-            (Installer::Apt | Installer::Auto, Packaging::Deb) | (Installer::Command(_), _) => Ok(Vec::new()),
+            (Installer::Apt | Installer::Auto, Packaging::Deb)
+            | (Installer::Auto, Packaging::Rpm)
+            | (Installer::Command(_), _) => Ok(Vec::new()),
             (Installer::Auto, _) if location.files.is_empty() => {
                 Err("the node has no record of where the service has its files".to_owned())
             }
@@ -101,6 +109,9 @@ impl<'a> Installation<'a> {
                 Ok(vec![Place::open(self.update(), 0, &path)?])
             }
             (_, Packaging::Jars) => Err("the update has jars, which need the preset `auto`".to_owned()),
+            (_, Packaging::Rpm) => {
+                Err("the update has RPM packages, which need the preset `auto`".to_owned())
+            }
             (_, Packaging::File) => Err("the update is a file, and the node has the preset `apt`".to_owned()),
             (_, Packaging::Deb) => {
                 Err("the update has packages, and the node has the preset `file`".to_owned())
@@ -112,12 +123,19 @@ impl<'a> Installation<'a> {
         matches!(installer, Installer::Apt | Installer::Auto) && self.update().packaging == Packaging::Deb
     }
 
+    fn uses_dnf(&self, installer: &Installer) -> bool {
+        *installer == Installer::Auto && self.update().packaging == Packaging::Rpm
+    }
+
     /// Says why the new version couldn't be installed, or taken back afterwards.
     pub fn check(&self, installer: &Installer, location: &Location, timeout: Duration) -> Result<(), String> {
         if let Installed::Other(what) = self.installed(installer, location)? {
             return Err(format!("{what}, so the update can't be rolled back to it"));
         }
         self.places(installer, location)?.iter().try_for_each(Place::check)?;
+        if self.uses_dnf(installer) {
+            return dnf::check(self, timeout);
+        }
         if self.uses_dpkg(installer) { dpkg::check(self, timeout) } else { Ok(()) }
     }
 
@@ -125,6 +143,8 @@ impl<'a> Installation<'a> {
     pub fn installed(&self, installer: &Installer, location: &Location) -> Result<Installed, String> {
         if self.uses_dpkg(installer) {
             return dpkg::installed(self.update());
+        } else if self.uses_dnf(installer) {
+            return dnf::installed(self);
         }
         self.places(installer, location)?.iter().try_fold(Installed::Unknown, |all, place| {
             Ok(match (all, place.installed()?) {
@@ -139,6 +159,9 @@ impl<'a> Installation<'a> {
 
     /// Waits until no package manager is at work.
     pub fn await_turn(&self, installer: &Installer, timeout: Duration) -> Result<(), String> {
+        if self.uses_dnf(installer) {
+            return dnf::await_lock(timeout);
+        }
         if self.uses_dpkg(installer) { dpkg::await_locks(timeout) } else { Ok(()) }
     }
 
@@ -153,6 +176,7 @@ impl<'a> Installation<'a> {
         match installer {
             Installer::Command(words) => self.run("install", words, side, timeout),
             _ if self.uses_dpkg(installer) => dpkg::install(self, side, timeout),
+            _ if self.uses_dnf(installer) => dnf::install(self, side, timeout),
             _ => self
                 .places(installer, location)?
                 .iter()

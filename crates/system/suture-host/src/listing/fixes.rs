@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use suture_authorization::Patch;
-use suture_fleet_api::software::{Component, Ecosystem, LoadedFile, Service};
+use suture_fleet_api::software::{Component, LoadedFile, Service};
 use suture_process::TargetProcess;
 use suture_proposal::bundle::{Opened, Record};
 use suture_proposal::update::{FixStatus, ported};
@@ -176,7 +176,7 @@ impl Fix {
         // Bundles of earlier releases have only their steps.
         let mut versions =
             if record.raised.is_empty() { stepped.collect() } else { record.raised_in(&file.build).to_vec() };
-        versions.retain(|component| component.ecosystem != Ecosystem::Debian);
+        versions.retain(|component| !component.ecosystem.is_package());
         versions
     }
 

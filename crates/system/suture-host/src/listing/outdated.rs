@@ -6,6 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use serde::Serialize;
+use suture_builder::Installed;
+use suture_fleet_api::profile::PackageManager;
+use suture_identify::packages::host;
 
 use super::Process;
 use super::cves::Cves;
@@ -38,6 +41,9 @@ pub struct Outdated {
     cves: Option<Cves>,
     #[serde(skip)]
     is_program: bool,
+    /// Whether Suture can build the package.
+    #[serde(skip)]
+    is_buildable: bool,
     /// Whether apt's preferences keep an upgrade from installing the waiting version.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     held_back: bool,
@@ -62,7 +68,7 @@ impl Outdated {
         if let Some(cves) = &self.cves {
             return format!("{what}; patched by {}; {}", self.patches.join(", "), cves.text());
         }
-        if process.is_foreign {
+        if process.is_foreign || !self.is_buildable {
             return format!("{what}; this process needs a restart");
         }
         let to = match &self.waiting {
@@ -83,9 +89,8 @@ pub fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failure> {
     let paths: BTreeSet<PathBuf> = paths.collect();
     let on_disk_now: BTreeMap<PathBuf, String> =
         paths.iter().filter_map(|file| Some((file.clone(), build_id(file)?))).collect();
-    let installed = suture_builder::installed(&Vec::from_iter(paths)).map_err(|error| {
-        Failure::unexpected("the packages can't be looked up").why(&error).help(error.help())
-    })?;
+    let is_buildable = host::manager() == Some(PackageManager::Apt);
+    let installed = installed(&Vec::from_iter(paths), is_buildable)?;
     // Many processes run one build, and its update is downloaded once.
     let mut updates = BTreeMap::new();
     for process in &mut processes {
@@ -102,7 +107,8 @@ pub fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failure> {
             let cves = (!patches.is_empty()).then(|| {
                 let update = updates.entry(build.build_id.clone()).or_insert_with(|| {
                     let age = suture_os::process::age(process.pid).unwrap_or_default();
-                    suture_builder::update_cves(&file, known, replaced.then(|| SystemTime::now() - age))
+                    let since = replaced.then(|| SystemTime::now() - age);
+                    is_buildable.then(|| suture_builder::update_cves(&file, known, since))?
                 });
                 Cves::of(update.clone(), &patches, process, fixes)
             });
@@ -117,12 +123,22 @@ pub fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failure> {
                 cves,
                 // The executable is listed first.
                 is_program: index == 0,
+                is_buildable,
                 held_back: known.waiting.as_ref().is_some_and(|waiting| !waiting.is_candidate),
             })
         });
         process.outdated = outdated.collect();
     }
     Ok(())
+}
+
+fn installed(files: &[PathBuf], has_apt: bool) -> Result<BTreeMap<PathBuf, Installed>, Failure> {
+    if !has_apt {
+        return Ok(suture_builder::dnf::installed(files));
+    }
+    suture_builder::installed(files).map_err(|error| {
+        Failure::unexpected("the packages can't be looked up").why(&error).help(error.help())
+    })
 }
 
 fn on_disk(path: &str) -> PathBuf {

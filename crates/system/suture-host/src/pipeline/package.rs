@@ -5,6 +5,8 @@ use suture_builder::{
     BuildError, Coverage, Fix, Jars, Origins, PackageError, PackageOrder, Program, Release, Stage,
     build_package, package_series,
 };
+use suture_fleet_api::profile::PackageManager;
+use suture_identify::packages::host;
 
 use super::fixes::{Trials, Waits};
 use super::series::Job;
@@ -27,10 +29,14 @@ pub(super) fn run(
         }
         return jar(release, origins, package, request, observer);
     }
+    if package.name.is_some() {
+        require_debian()?;
+    }
     let program = program(package, origins)?;
     if suture_identify::is_jar(&program.content) {
         return jar(Release::of(program).map_err(failed)?, origins, package, request, observer);
     }
+    require_debian()?;
     let (file, settings) = (&program.file, &request.comparison);
     observer.artifact(file)?;
     // Refusals print line breaks and tabs escaped, and users pass them back that way.
@@ -74,6 +80,16 @@ pub(super) fn run(
         observer,
     )?;
     Ok(Built { coverage, ..built }.into())
+}
+
+fn require_debian() -> Result<(), Failure> {
+    let kind = match host::family() {
+        Some(PackageManager::Dnf) => "RPM",
+        Some(PackageManager::Apk) => "apk",
+        Some(PackageManager::Apt) | None => return Ok(()),
+    };
+    Err(Failure::not_live_patchable(format!("Suture can't build live patches of {kind} packages"))
+        .help("upgrade the package and restart the process, or build from source with --source, --run and --artifact"))
 }
 
 fn jar(

@@ -4,7 +4,7 @@ use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
 
 use jiff::Timestamp;
-use suture_identify::debian::Replaced;
+use suture_identify::packages::Replaced;
 use suture_os::process;
 
 pub(super) const RESTART: &str = "restart the process";

@@ -1,4 +1,4 @@
-//! The MD5 digests of files, as dpkg records them. They are cached on disk, because each scan is a new process.
+//! The digests of files, as package managers record them. They are cached on disk, because each scan is a new process.
 
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, Metadata};
@@ -7,7 +7,9 @@ use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
-use md5::{Digest as _, Md5};
+use md5::Md5;
+use sha1::Sha1;
+use suture_identify::packages::Algorithm;
 
 use crate::files;
 
@@ -37,18 +39,25 @@ impl Digests {
         }
     }
 
-    pub(super) fn md5(&mut self, file: &File) -> Option<String> {
+    pub(super) fn of(&mut self, file: &File, algorithm: Algorithm) -> Option<String> {
         let metadata = file.metadata().ok()?;
-        if let Some(digest) = self.known.get(&stamp(&metadata)) {
+        let key = match algorithm {
+            Algorithm::Md5 => stamp(&metadata),
+            _ => format!("{} {algorithm:?}", stamp(&metadata)),
+        };
+        if let Some(digest) = self.known.get(&key) {
             return Some(digest.clone());
         }
         let is_settled =
             (TIMESTAMP_STEP..Timestamp::now().as_second() - TIMESTAMP_STEP).contains(&metadata.ctime());
-        let mut digest = Md5::new();
-        stream(file, |bytes| digest.update(bytes)).ok()?;
-        let digest = hex::encode(digest.finalize());
+        let digest = match algorithm {
+            Algorithm::Md5 => hashed::<Md5>(file),
+            Algorithm::Sha1 => hashed::<Sha1>(file),
+            Algorithm::Sha256 => sha256(file),
+        };
+        let digest = digest.ok()?;
         if is_settled {
-            self.known.insert(stamp(&metadata), digest.clone());
+            self.known.insert(key, digest.clone());
             self.has_grown = true;
         }
         Some(digest)
@@ -64,6 +73,11 @@ impl Digests {
         }
         Ok(())
     }
+}
+
+fn hashed<D: md5::Digest>(file: &File) -> io::Result<String> {
+    let mut digest = D::new();
+    stream(file, |bytes| digest.update(bytes)).map(|()| hex::encode(digest.finalize()))
 }
 
 /// The digest by which the operator names a file without a build-id.
@@ -111,10 +125,14 @@ mod tests {
         let known = [(stamp(&file.metadata().unwrap()), "cached".to_owned())].into();
         Digests { known, has_grown: true, ..Digests::load(&directory) }.save().unwrap();
         let mut digests = Digests::load(&directory);
-        assert_eq!(digests.md5(&file).unwrap(), "cached");
+        assert_eq!(digests.of(&file, Algorithm::Md5).unwrap(), "cached");
+        assert_eq!(digests.of(&file, Algorithm::Sha1).unwrap(), "da39a3ee5e6b4b0d3255bfef95601890afd80709");
         fs::set_permissions(&directory, fs::Permissions::from_mode(0o777)).unwrap();
-        assert_eq!(Digests::load(&directory).md5(&file).unwrap(), "d41d8cd98f00b204e9800998ecf8427e");
+        assert_eq!(
+            Digests::load(&directory).of(&file, Algorithm::Md5).unwrap(),
+            "d41d8cd98f00b204e9800998ecf8427e"
+        );
         file.write_all(b"abc").unwrap();
-        assert_eq!(digests.md5(&file).unwrap(), "900150983cd24fb0d6963f7d28e17f72");
+        assert_eq!(digests.of(&file, Algorithm::Md5).unwrap(), "900150983cd24fb0d6963f7d28e17f72");
     }
 }

@@ -7,8 +7,7 @@ use std::os::fd::AsRawFd as _;
 use std::path::Path;
 
 use suture_fleet_api::software::{Gap, LoadedFile, Service};
-use suture_identify::debian::{Database, Replaced};
-use suture_identify::identifiers::Installation;
+use suture_identify::packages::{Database, Installation, Replaced};
 use suture_identify::{Contents, InstalledJdk};
 use suture_jvm::{Archive, Jvm, Sources, Window};
 use suture_livepatch::maps::Mapping;
@@ -69,7 +68,7 @@ impl<'s> System<'s> {
         service.gaps.extend(jvm.iter().flat_map(|sources| jars::gaps(sources, target.pid)));
         service.gaps.extend(jvm.iter().flat_map(|_| classes_without_source(target)));
         service.main = jvm.as_ref().map(|sources| format!("{:.200}", sources.main)).unwrap_or_default();
-        service.gaps.extend(other_code(target));
+        service.gaps.extend(other_code(target).into_iter().chain(self.database.gap()));
         let script = self.script(target).transpose();
         let package = script.iter().flatten().find_map(LoadedFile::package);
         let imports = package.map(|package| self.imports(target.pid, &package.name)).unwrap_or_default();
@@ -154,9 +153,9 @@ impl<'s> System<'s> {
         let started = debian::started(pid);
         let is_current = file.metadata().is_ok_and(|file| !debian::has_changed(&file, started));
         let replaced = (!is_current).then_some(Replaced::After(started.as_second()));
-        let md5 = &mut || self.digests.md5(&file).filter(|_| is_current);
+        let digest = &mut |algorithm| self.digests.of(&file, algorithm).filter(|_| is_current);
         let mut script = LoadedFile { path, ..LoadedFile::default() };
-        if !(Installation { database: &self.database, md5, replaced }).attribute(&mut script) {
+        if !(Installation { database: &self.database, digest, replaced }).attribute(&mut script) {
             return Err(unchecked_script(&script.path));
         }
         script.gaps.pop().map_or(Ok(script), Err)
@@ -183,8 +182,11 @@ impl<'s> System<'s> {
             (whole.components, whole.gaps) = (vec![jdk.component.clone()], Vec::new());
         }
         let replaced = is_deleted.then(|| debian::replaced(&metadata, pid));
-        let installation =
-            Installation { database: &self.database, md5: &mut || self.digests.md5(file), replaced };
+        let installation = Installation {
+            database: &self.database,
+            digest: &mut |algorithm| self.digests.of(file, algorithm),
+            replaced,
+        };
         if !installation.attribute(&mut whole) && is_deleted && whole.components.is_empty() {
             let reason = "the file was deleted or replaced, and no installed package lists it";
             whole.gaps.retain(|gap| gap.reason != Contents::UNIDENTIFIED);

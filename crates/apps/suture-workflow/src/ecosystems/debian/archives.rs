@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use suture_builder::{Listing, News, Offers};
 use suture_fleet_api::software::{Component, Gap};
-use suture_identify::debian::Database;
 use suture_proposal::update::is_plain;
 
 use crate::Progress;
-use crate::machine::{is_root, wait};
+use crate::ecosystems::packages;
+use crate::machine::wait;
 
 const SUBJECT: &str = "apt";
 /// apt writes there in each update, even if no list has changed.
@@ -20,43 +19,33 @@ const LISTS_AGE_MAX: Duration = Duration::from_hours(48);
 
 /// It remembers changelogs, each of which takes the download of a package.
 #[derive(Default)]
-pub(crate) struct Archives {
+pub(crate) struct AptLists {
     release: String,
     offers: Offers,
     refresh_failure: Option<String>,
     news: BTreeMap<[String; 3], Option<News>>,
 }
 
-impl Archives {
-    /// The codename of this machine's release.
-    pub(crate) fn release() -> String {
-        Database::read(Path::new("/")).release
-    }
-
+impl AptLists {
     /// Lets apt fetch its lists. Old ones would hide an update.
     pub(super) fn refresh(&mut self, progress: &dyn Progress) {
         progress.step("fetching the package lists");
-        let sudo: &[&str] = if is_root() { &[] } else { &["sudo"] };
-        let mut apt = Command::new("env");
-        apt.args(sudo).args(["apt-get", "-qq", "-o", "APT::Update::Error-Mode=any", "update"]);
-        // sudo must stay in this process group, to ask for a password.
-        let fetch = || match apt.output() {
-            Ok(output) if output.status.success() => Ok(Ok(())),
-            Ok(output) => {
-                let said =
-                    String::from_utf8_lossy(&output.stderr).lines().next().unwrap_or_default().to_owned();
-                if said.contains("/lists/lock") { Err(said) } else { Ok(Err(said)) }
-            }
-            Err(error) => Ok(Err(error.to_string())),
-        };
+        let fetch =
+            || match packages::refresh("apt-get", &["-qq", "-o", "APT::Update::Error-Mode=any", "update"]) {
+                Ok(()) => Ok(Ok(())),
+                Err(said) => {
+                    let said = said.lines().next().unwrap_or_default().to_owned();
+                    if said.contains("/lists/lock") { Err(said) } else { Ok(Err(said)) }
+                }
+            };
         self.refresh_failure = wait(Duration::from_mins(2), fetch).flatten().err();
         self.news.retain(|_, news| news.is_some());
     }
 
     /// Reads what the lists have for these packages. Without a working apt, none is listed.
-    pub(super) fn look_up(&mut self, mut names: BTreeSet<&str>) {
+    pub(super) fn look_up(&mut self, codename: &str, mut names: BTreeSet<&str>) {
         names.retain(|name| is_plain(name));
-        self.release = Self::release();
+        codename.clone_into(&mut self.release);
         self.offers = Offers::read(&self.release, &names).unwrap_or_default();
     }
 
@@ -84,14 +73,7 @@ impl Archives {
         gaps
     }
 
-    pub(super) fn listing(&self, package: &Component, release: &str) -> Result<Listing, Gap> {
-        if release != self.release {
-            let reason = format!(
-                "the package is of `{release}`, and this machine has the archives of `{}`",
-                self.release
-            );
-            return Err(Gap::new(&package.name, reason, "scan it from a machine with that release"));
-        }
+    pub(super) fn listing(&self, package: &Component) -> Result<Listing, Gap> {
         self.offers
             .listing(&package.name, &package.version)
             .filter(|_| is_plain(&package.version))

@@ -230,7 +230,7 @@ fn text(survey: &Survey, planned: &[Installed], look: &Look) -> String {
         );
     }
     let packages: Vec<_> = survey.updates.iter().flat_map(|own| own.packages.clone()).collect();
-    if !packages.is_empty() {
+    if let Some(command) = fix::upgrade_command(&packages.join(" ")).filter(|_| !packages.is_empty()) {
         page.gap();
         page.prose(
             0,
@@ -238,7 +238,7 @@ fn text(survey: &Survey, planned: &[Installed], look: &Look) -> String {
             Tone::Plain,
             "An upgrade and a restart fix these packages permanently. The upgrade may restart their daemons:",
         );
-        page.line(&clean(&format!("  sudo apt-get install --only-upgrade {}", packages.join(" "))));
+        page.line(&clean(&format!("  {command}")));
     }
     if !planned.is_empty() {
         super::installs(&mut page, planned);

@@ -225,10 +225,8 @@ fn next(survey: &Survey, args: &FixArgs) -> Option<String> {
     } else if packages.is_empty() {
         open().find_map(|row| row.next.clone())
     } else {
-        let names = Vec::from_iter(packages).join(" ");
-        Some(format!(
-            "sudo apt-get install --only-upgrade {names}   # permanent, and may restart their daemons"
-        ))
+        let command = suture_workflow::fix::upgrade_command(&Vec::from_iter(packages).join(" "))?;
+        Some(format!("{command}   # permanent, and may restart their daemons"))
     }
 }
 

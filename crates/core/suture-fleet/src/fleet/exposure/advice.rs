@@ -1,6 +1,7 @@
 //! Says why a finding of a scan has no patch, and what to do next.
 
 use jiff::Timestamp;
+use suture_fleet_api::profile::Profile;
 use suture_fleet_api::proposal::{ProposalSummary, Readiness};
 use suture_fleet_api::scan::{ComponentFinding, Impact, Judged};
 use suture_fleet_api::software::{Ecosystem, Service};
@@ -47,15 +48,15 @@ impl Advice {
             let next = "mitigate it, and accept it in the node's /etc/suture/scan.toml";
             return advice(format!("{who} fix for {runs}{caveat}"), next.to_owned());
         };
-        let is_packaged = component.ecosystem == Ecosystem::Debian;
-        if let Some(installed) = judged.file.replaced_by.as_ref().filter(|_| is_packaged) {
+        let manager = component.ecosystem.manager();
+        if let Some(installed) = judged.file.replaced_by.as_ref().filter(|_| manager.is_some()) {
             let restart =
                 service.unit.as_ref().map(|unit| format!("`systemctl restart {}`", plain(&unit.name)));
             let why = format!("it still runs {runs}, although {installed} is installed; {fixed} has the fix");
             return advice(why, restart.unwrap_or_else(|| format!("restart {daemon}")));
         }
-        let upgrade = if is_packaged && !has_image {
-            format!("`apt-get install --only-upgrade {name}`, then restart {daemon}")
+        let upgrade = if let Some(manager) = manager.filter(|_| !has_image) {
+            format!("`{}`, then restart {daemon}", manager.upgrade(Profile::of(&service.release), name))
         } else {
             format!("deploy {daemon} with {name} {} or later", plain(fixed))
         };

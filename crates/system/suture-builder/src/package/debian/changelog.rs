@@ -15,6 +15,7 @@ use crate::series::cves;
 const DOCUMENTS: &str = "usr/share/doc";
 /// A native package has only the second.
 const NAMES: [&str; 2] = ["changelog.Debian.gz", "changelog.gz"];
+const LINKS_MAX: usize = 4;
 
 /// The CVEs that the changelog names between the version that runs and the newest one.
 ///
@@ -29,11 +30,15 @@ pub fn update_cves(
         Some(start) => database::owner(file, Some(start)).ok()?.version,
         None => installed.version.clone(),
     };
-    let text = match &installed.waiting {
-        Some(waiting) => downloaded(&installed.package, &waiting.version)?,
-        None => read(&Path::new("/").join(DOCUMENTS).join(&installed.package))?,
+    let text = if let Some(waiting) = &installed.waiting {
+        downloaded(&installed.package, &waiting.version)?
+    } else {
+        let documents = Path::new("/").join(DOCUMENTS).join(&installed.package);
+        read(&NAMES.iter().map(|name| documents.join(name)).find(|file| file.is_file())?)?
     };
-    Some(since(&text, |version| is_newer(version, &running))?.cves())
+    since(&text, |version| is_newer(version, &running))
+        .filter(|news| !news.is_partial)
+        .map(|news| news.cves())
 }
 
 /// The entries of a changelog that an update adds.
@@ -43,6 +48,8 @@ pub struct News {
     pub version: String,
     /// Each item in one line, with the urgency of its entry.
     pub items: Vec<(String, String)>,
+    /// Whether the changelog ends before the running version. Ubuntu's packages keep only ten entries.
+    pub is_partial: bool,
 }
 
 impl News {
@@ -66,13 +73,26 @@ pub fn news(package: &str, from: &str, to: &str) -> Option<News> {
 /// Every mirror has the package, and few have its changelog alone.
 fn downloaded(package: &str, version: &str) -> Option<String> {
     let directory = tempfile::tempdir().ok()?;
-    let mut documents = unpacked(package, version, directory.path())?;
-    // Packages of one source may share a directory.
-    if let Ok(link) = documents.read_link() {
-        documents = unpacked(link.file_name()?.to_str()?, version, directory.path())?;
+    let mut package = package.to_owned();
+    // Packages of one source may share their directory, or on Ubuntu the file. The link leads into the other package.
+    for _ in 0..LINKS_MAX {
+        let documents = unpacked(&package, version, directory.path())?;
+        let link = if let Ok(link) = documents.read_link() {
+            link
+        } else {
+            let file =
+                NAMES.iter().map(|name| documents.join(name)).find(|file| file.symlink_metadata().is_ok())?;
+            if file
+                .canonicalize()
+                .is_ok_and(|real| directory.path().canonicalize().is_ok_and(|top| real.starts_with(top)))
+            {
+                return read(&file);
+            }
+            file.read_link().ok()?.parent()?.to_owned()
+        };
+        link.file_name()?.to_str()?.clone_into(&mut package);
     }
-    let is_inside = documents.canonicalize().ok()?.starts_with(directory.path().canonicalize().ok()?);
-    read(&documents).filter(|_| is_inside)
+    None
 }
 
 /// Downloads and unpacks a package, and returns its directory of documents.
@@ -90,15 +110,17 @@ fn unpacked(package: &str, version: &str, into: &Path) -> Option<PathBuf> {
     Some(into.join(DOCUMENTS).join(package))
 }
 
-fn read(documents: &Path) -> Option<String> {
-    let file = NAMES.iter().map(|name| documents.join(name)).find(|file| file.is_file())?;
+fn read(file: &Path) -> Option<String> {
     tool::query(Command::new("zcat").arg(file)).ok()
 }
 
-/// The entries that are newer. `None` unless there are such entries, and an older one.
+/// The entries that are newer. `None` if there are none.
 fn since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<News> {
     let (mut found, mut urgency) = (None::<News>, "");
-    for line in changelog.lines().filter(|line| !line.starts_with(" -- ") && !line.trim().is_empty()) {
+    for line in changelog
+        .lines()
+        .filter(|line| !line.starts_with(" -- ") && !line.starts_with('#') && !line.trim().is_empty())
+    {
         let title = line.split_once(" (").filter(|(source, _)| control::is_name(source));
         if let Some((version, rest)) = title.and_then(|(_, rest)| rest.split_once(") ")) {
             if !is_newer(version)? {
@@ -108,7 +130,7 @@ fn since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<New
                 .split_once("urgency=")
                 .and_then(|(_, own)| own.split([' ', ',']).next())
                 .unwrap_or_default();
-            found.get_or_insert_with(|| News { version: version.to_owned(), items: Vec::new() });
+            found.get_or_insert_with(|| News { version: version.to_owned(), ..News::default() });
         } else if let Some(News { items, .. }) = &mut found {
             let begun = ["* ", "- ", "+ "].iter().find_map(|mark| line.trim().strip_prefix(mark));
             match items.last_mut().filter(|_| begun.is_none()) {
@@ -119,7 +141,7 @@ fn since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<New
             }
         }
     }
-    None
+    found.map(|news| News { is_partial: true, ..news })
 }
 
 #[cfg(test)]
@@ -133,16 +155,20 @@ mod tests {
     }
 
     #[test]
-    fn only_a_changelog_that_covers_both_versions_counts() {
+    fn a_changelog_that_ends_early_is_partial() {
         let changelog = "p (3) stable; urgency=high\n\n  * CVE-2026-0003.patch (Closes: #1) CVE-2026-XXXX\n\n -- A\n\n\
                          p (2) stable; urgency=high\n\n  * CVE-2026-0002, CVE-2026-10001/CVE-2026-0003\n\n\
                          p (1) stable; urgency=low\n\n  * CVE-2020-0001\n";
         let since = |running: &str| {
-            let found = super::since(changelog, |version| Some(version > running))?.cves();
-            Some(Vec::from_iter(found).join(" "))
+            let found = super::since(changelog, |version| Some(version > running))?;
+            Some(Vec::from_iter(found.cves()).join(" ") + if found.is_partial { " ..." } else { "" })
         };
         assert_eq!(since("2").as_deref(), Some("CVE-2026-0003"));
         assert_eq!(since("1").as_deref(), Some("CVE-2026-0002 CVE-2026-0003 CVE-2026-10001"));
-        assert_eq!((since("3"), since("0")), (None, None));
+        assert_eq!(
+            since("0").as_deref(),
+            Some("CVE-2020-0001 CVE-2026-0002 CVE-2026-0003 CVE-2026-10001 ...")
+        );
+        assert_eq!(since("3"), None);
     }
 }

@@ -64,7 +64,10 @@ impl Offers {
         let suites = ["indextargets", "--no-release-info", "--format", "$(RELEASE)", "Created-By: Packages"];
         let suites = tool::query(Command::new("apt-get").args(suites))?;
         Ok(Self {
-            has_security_archive: suites.lines().any(|suite| pocket(suite, release) == Some("security")),
+            // Ubuntu Pro's pockets, such as `noble-apps-security`, only add to that archive.
+            has_security_archive: suites
+                .lines()
+                .any(|suite| pocket(suite, release) == Some("security") && suite.matches('-').count() == 1),
             ..Self::parse(release, &archives, &packages)
         })
     }

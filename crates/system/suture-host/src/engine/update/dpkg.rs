@@ -1,40 +1,15 @@
 //! Installs Debian packages. `apt-get` only checks their dependencies. `dpkg` installs them, because it
 //! takes exactly the files that were signed, and also works after it was interrupted.
 
-use std::fs::File;
 use std::path::PathBuf;
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use nix::fcntl::{FcntlArg, fcntl};
-use nix::libc;
 use suture_bundle::update::{Side, Update};
 use suture_os::command::{self, Leftovers, Run};
 use suture_text::page::listed;
 
+use super::tools::{self, Package, QUERY_TIMEOUT, files, tool};
 use super::{Installation, Installed};
-
-const QUERY_TIMEOUT: Duration = Duration::from_mins(1);
-const LOCK_POLL: Duration = Duration::from_millis(200);
-/// The scripts of packages expect these.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-
-/// A package of the update that the node has.
-struct Package {
-    /// Its place among the files of the update.
-    index: usize,
-    version: String,
-    is_whole: bool,
-    is_held: bool,
-}
-
-fn tool(name: &str) -> Command {
-    let mut command = Command::new(name);
-    command.env("PATH", PATH).env("LC_ALL", "C").env("DEBIAN_FRONTEND", "noninteractive");
-    // It would restart other services, whose turn it isn't.
-    command.env("NEEDRESTART_SUSPEND", "1");
-    command
-}
 
 fn packages(update: &Update) -> Result<Vec<Package>, String> {
     let mut query = tool("dpkg-query");
@@ -61,27 +36,7 @@ fn packages(update: &Update) -> Result<Vec<Package>, String> {
 }
 
 pub(super) fn installed(update: &Update) -> Result<Installed, String> {
-    let packages = packages(update)?;
-    let has = |package: &Package, side| package.version == update.files[package.index].release(side).version;
-    if packages.is_empty() {
-        return Ok(Installed::Other(format!("the node doesn't have {}", update.name_of(Side::Old))));
-    }
-    if let Some(other) = packages.iter().find(|package| !has(package, Side::Old) && !has(package, Side::New))
-    {
-        let file = &update.files[other.index];
-        return Ok(Installed::Other(format!(
-            "the node has {} {}, and not {}",
-            file.name, other.version, file.old.version
-        )));
-    }
-    let side = Side::BOTH
-        .into_iter()
-        .find(|side| packages.iter().all(|package| package.is_whole && has(package, *side)));
-    Ok(side.map_or(Installed::Between, Installed::Version))
-}
-
-fn files(installation: &Installation<'_>, packages: &[Package], side: Side) -> Vec<PathBuf> {
-    packages.iter().map(|package| installation.staged(package.index, side)).collect()
+    Ok(tools::installed(update, &packages(update)?))
 }
 
 /// Refuses an update that would change other packages, for which it has no way back.
@@ -131,23 +86,7 @@ fn other_changes(plan: &str, signed: &[String]) -> Vec<String> {
 
 pub(super) fn await_locks(timeout: Duration) -> Result<(), String> {
     let directory = std::env::var_os("DPKG_ADMINDIR").map_or_else(|| "/var/lib/dpkg".into(), PathBuf::from);
-    let holder = |name: &str| {
-        let mut lock =
-            libc::flock { l_type: libc::F_WRLCK as _, l_whence: 0, l_start: 0, l_len: 0, l_pid: 0 };
-        fcntl(File::open(directory.join(name)).ok()?, FcntlArg::F_GETLK(&mut lock)).ok()?;
-        (i32::from(lock.l_type) != libc::F_UNLCK).then_some(lock.l_pid)
-    };
-    let begun = Instant::now();
-    while let Some(pid) = holder("lock-frontend").or_else(|| holder("lock")) {
-        if begun.elapsed() >= timeout {
-            return Err(format!(
-                "process {pid} ({}) has held the lock of dpkg for {timeout:?}",
-                suture_os::process::name(pid)
-            ));
-        }
-        std::thread::sleep(LOCK_POLL);
-    }
-    Ok(())
+    tools::await_locks("dpkg", &["lock-frontend", "lock"].map(|name| directory.join(name)), timeout)
 }
 
 pub(super) fn install(installation: &Installation<'_>, side: Side, timeout: Duration) -> Result<(), String> {

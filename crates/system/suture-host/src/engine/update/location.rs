@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use suture_bundle::Digest;
-use suture_bundle::update::Packaging;
 use suture_os::command::{Leftovers, succeed};
 use suture_os::files::directory_of;
 use suture_os::process::{self, Stat};
@@ -54,8 +53,7 @@ impl Installation<'_> {
             if !origin::is_of_system(found.pid) {
                 return Err(format!("{name} runs in a container; update its image"));
             }
-            for (index, build) in
-                update.builds.iter().enumerate().filter(|_| update.packaging != Packaging::Deb)
+            for (index, build) in update.builds.iter().enumerate().filter(|_| !update.packaging.is_packages())
             {
                 let loaded: Vec<_> =
                     found.modules.iter().filter(|module| module.build.as_ref() == Some(&build.old)).collect();

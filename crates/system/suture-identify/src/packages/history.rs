@@ -1,9 +1,10 @@
-//! Tells from dpkg's log which version a replaced file was of. dpkg keeps no digests of earlier versions.
+//! Tells from the log of dpkg or dnf which version a replaced file was of. No database keeps earlier digests.
 
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
-use super::control;
+use super::entry::is_word;
+use crate::debian::control;
 
 /// When a file was replaced, in seconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub enum Replaced {
 }
 
 /// The operations on packages, oldest first.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct History(Vec<Operation>);
 
 #[derive(Debug)]
@@ -69,7 +70,38 @@ impl History {
         Self(operations)
     }
 
-    /// `None` if the log doesn't show that dpkg has replaced one of its own files then.
+    /// Takes the files `dnf.rpm.log`, oldest first. A line is `TIME LEVEL ACTION: NAME-VERSION-RELEASE.ARCHITECTURE`.
+    pub(super) fn parse_dnf(logs: impl Iterator<Item = String>) -> Self {
+        let (mut operations, mut begun) = (Vec::<Operation>::new(), std::collections::BTreeMap::new());
+        for log in logs {
+            for line in log.lines() {
+                let [time, _, action, item] = line.split(' ').collect::<Vec<_>>()[..] else { continue };
+                let Some((stem, architecture)) = item.rsplit_once('.').filter(|_| is_word(item)) else {
+                    continue;
+                };
+                let Some((at, _)) = stem.rmatch_indices('-').nth(1) else { continue };
+                let Ok(time) = time.parse().map(jiff::Timestamp::as_second) else { continue };
+                let (package, version) = (format!("{}:{architecture}", &stem[..at]), &stem[at + 1..]);
+                match action {
+                    "Installed:" | "Upgrade:" | "Downgrade:" | "Reinstall:" => {
+                        begun.insert(package.clone(), operations.len());
+                        operations.push(Operation { package, removed: None, begin: time, end: time });
+                    }
+                    // dnf names the old version after it has written the files of the new one.
+                    "Upgraded:" | "Downgraded:" | "Reinstalled:" => {
+                        if let Some(index) = begun.remove(&package) {
+                            let version = version.strip_prefix("0:").unwrap_or(version).to_owned();
+                            (operations[index].removed, operations[index].end) = (Some(version), time);
+                        }
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Self(operations)
+    }
+
+    /// `None` if the log doesn't show that the package manager has replaced one of its own files then.
     pub(super) fn version(&self, package: &str, replaced: Replaced) -> Option<&str> {
         let operations: Vec<_> = self.0.iter().filter(|operation| operation.package == package).collect();
         let (Replaced::At { at: time, .. } | Replaced::After(time)) = replaced;
@@ -95,6 +127,17 @@ impl History {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn dnf_names_the_replaced_version_after_the_new_one() {
+        let log = "1970-01-01T00:00:10Z SUBDEBUG Installed: a-b-1:1-1.el9.x86_64\n\
+                   1970-01-01T01:00:20+0100 INFO --- logging initialized ---\n\
+                   1970-01-01T01:00:20+0100 SUBDEBUG Upgrade: a-b-1:1-2.el9.x86_64\n\
+                   1970-01-01T01:00:25+0100 SUBDEBUG Upgraded: a-b-1:1-1.el9.x86_64\n";
+        let history = History::parse_dnf([log.to_owned()].into_iter());
+        let version = |at| history.version("a-b:x86_64", Replaced::At { at, modified: 5 });
+        assert_eq!([15, 22, 40].map(version), [None, Some("1:1-1.el9"), None]);
+    }
 
     #[test]
     fn each_of_two_upgrades_has_replaced_another_version() {
