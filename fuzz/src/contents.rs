@@ -1,5 +1,8 @@
-//! The readers that identify programs and jars.
+//! The readers that identify programs, jars and packages.
 
+use std::cmp::Ordering;
+
+use suture_advisory::incoming::compare;
 use suture_classes::jar::Jar;
 use suture_identify::Contents;
 
@@ -14,5 +17,19 @@ pub fn read(bytes: &[u8]) {
     for contents in of_jar.into_iter().chain([Contents::of_elf(&bytes, len)]) {
         let (components, unknown, _) = contents.into_parts();
         assert!(components.len() + unknown.len() > 0);
+    }
+}
+
+/// Reads bytes as each package database and log, and orders their first two words as versions.
+///
+/// # Panics
+/// The order of two versions depends on which comes first.
+pub fn packages(bytes: &[u8]) {
+    suture_identify::packages::read_untrusted(bytes);
+    let text = String::from_utf8_lossy(bytes);
+    if let [one, other] = text.split_whitespace().take(2).collect::<Vec<_>>()[..] {
+        for ecosystem in ["Alpine", "Red Hat"] {
+            assert_eq!(compare(ecosystem, one, other), compare(ecosystem, other, one).map(Ordering::reverse));
+        }
     }
 }

@@ -111,6 +111,15 @@ fn contents_read() {
 }
 
 #[test]
+fn packages_read() {
+    check("packages_read", suture_fuzz::contents::packages);
+    // Each database in the corpus has one package, so its mutants get past the first checks.
+    let counts =
+        inputs("packages_read").into_iter().map(|input| suture_identify::packages::read_untrusted(&input));
+    assert_eq!(counts.sum::<usize>(), 3);
+}
+
+#[test]
 fn delta_read() {
     check("delta_read", suture_fuzz::delta_read);
 }
