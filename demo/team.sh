@@ -1,5 +1,5 @@
 # A team and three members of a group, each on a throwaway machine with its own processes and files. All listen on loopback.
-# The demo that sources this sets $daemon, and defines `build`, `member ADDRESS` and `elections`. Its arguments are SUTURE and DIRECTORY.
+# The demo that sources this sets $daemon, and $group if that has another name. It defines `build`, `member ADDRESS` and `elections`. Its arguments are SUTURE and DIRECTORY.
 # Only the team's machine returns from this file.
 # shellcheck shell=bash disable=SC2154
 here=$(dirname "$(realpath "$0")") suture=$(realpath "$1") work=$(realpath -m "$2") name=${3:-}
@@ -49,7 +49,7 @@ propose_and_approve() {
   reviewer suture join "$(token person_line)" --key reviewer
   for node in "$work"/node?; do token node_line > "$node/token"; done
   # shellcheck disable=SC2016
-  timeout 2m sh -c 'until [ "$(suture fleet nodes | grep -c "node[123].*$0")" = 3 ]; do sleep 1; done' "${daemon%-*}" || fail 'a member has not joined'
+  timeout 2m sh -c 'until [ "$(suture fleet nodes | grep -c "node[123].*$0")" = 3 ]; do sleep 1; done' "${group:-${daemon%-*}}" || fail 'a member has not joined'
 
   read -ra options <<< "${OPTIONS:-}"
   echo "\$ suture propose $daemon"
