@@ -26,8 +26,9 @@ use crate::transfer;
 /// Carries out the job on standard input, and writes the answer to standard output. Call it before
 /// this process opens any file.
 pub fn serve() -> Result<(), Failure> {
-    let is_first_child = std::process::id() == 2;
-    if !is_first_child
+    // Only the one or two processes that hold the sandbox come before it.
+    let is_first = (2..=3).contains(&std::process::id());
+    if !is_first
         || !std::env::current_exe().is_ok_and(|program| program.parent() == Path::new(SUTURE).parent())
     {
         return Err(Failure::usage("this command runs only in a sandbox").help("use `suture rehearse`"));
@@ -48,12 +49,7 @@ fn send(answer: &Answer) -> io::Result<()> {
 
 /// Closes the descriptors that the user's shell passed on, and keeps crashes from filling the space.
 fn seal() -> io::Result<()> {
-    let entries = std::fs::read_dir("/proc/self/fd")?.flatten();
-    let open: Vec<i32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
-    for descriptor in open.into_iter().filter(|descriptor| *descriptor > 2) {
-        // One was the directory's, and is closed already.
-        let _ = nix::unistd::close(descriptor);
-    }
+    suture_os::sandbox::close_inherited(&[])?;
     Ok(setrlimit(Resource::RLIMIT_CORE, 0, 0)?)
 }
 

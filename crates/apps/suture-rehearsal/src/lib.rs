@@ -12,6 +12,7 @@
 mod compare;
 mod evidence;
 mod inside;
+mod launch;
 mod messages;
 mod rehearsal;
 mod sandbox;
@@ -21,8 +22,9 @@ mod transfer;
 mod update;
 
 pub use inside::{connect, serve};
+pub use launch::{LAUNCH_COMMAND, launch};
 pub use messages::Check;
 pub use rehearsal::rehearse;
-pub use sandbox::{Delta, INSIDE_COMMAND, Replaced, Setup};
+pub use sandbox::{Delta, INSIDE_COMMAND, Replaced, Setup, require_sandbox};
 pub use settings::{CONNECT_COMMAND, Settings};
 pub use summary::Summary;

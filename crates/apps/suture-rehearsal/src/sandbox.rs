@@ -6,16 +6,14 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read};
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
-use std::os::unix::process::CommandExt as _;
 use std::path::{Component, Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::process::{Child, ChildStdin, Stdio};
 use std::sync::mpsc;
 
-use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use suture_host::Failure;
 
+use crate::launch::{Launch, NOBODY, STAGED_SYSTEM};
 use crate::messages::{Answer, Broken, DIRECTORY, Job, Observed, SNAPSHOT, Trial, build_path, patch_path};
 use crate::settings::SUTURE;
 use crate::settings::Settings;
@@ -29,11 +27,6 @@ const SYSTEM: [&str; 8] =
     ["/usr", "/etc", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/sys/devices/system"];
 /// The host's policy is for the host's processes, and its keys may be here.
 const OWN_SETTINGS: &str = "/etc/suture";
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/// Even without capabilities, root could read `/etc/shadow` and write to `/proc/sys`.
-const NOBODY: u32 = 65_534;
-/// Shows the system `$0` at `/run`, since nobody may pass through root's cache, and becomes that user.
-const AS_NOBODY: &str = r#"mount --no-mtab --bind "$0" /run && exec setpriv --reuid=65534 --regid=65534 --clear-groups bwrap "$@""#;
 /// A copy gets its own of all that lies in these directories of such a system, except for the package manager's.
 const WRITABLE: [&str; 8] = ["etc", "run", "srv", "var/cache", "var/lib", "var/log", "var/spool", "var/www"];
 const ANSWER_BYTES_MAX: u64 = 4 << 20;
@@ -94,7 +87,33 @@ fn no_sandbox(why: &str) -> Failure {
     Failure::unexpected("the sandbox failed, and nothing was signed")
         .with_code("no-sandbox")
         .why(&suture_text::page::clean(why))
-        .help("a rehearsal needs bubblewrap 0.7 or later, and user namespaces for ordinary users")
+        .help(suture_os::sandbox::remedy::find())
+}
+
+/// Fails unless this user can rehearse on this machine.
+pub fn require_sandbox() -> Result<(), Failure> {
+    const SCRIPT: &str = "cat /proc/self/attr/current /proc/self/attr/apparmor/current 2> /dev/null; true";
+    let mut launch = Launch::new(1 << 20, None);
+    launch.empty("/").args(["--proc", "/proc", "--dev", "/dev", "--dir", DIRECTORY]);
+    show_system(&mut launch, None);
+    let output =
+        launch.command(&["/bin/sh", "-c", SCRIPT]).and_then(|mut shell| shell.stdin(Stdio::null()).output());
+    let output = output.map_err(|error| not_started(&error))?;
+    if !output.status.success() {
+        return Err(no_sandbox(String::from_utf8_lossy(&output.stderr).trim()));
+    }
+    let has_yama =
+        fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").is_ok_and(|scope| scope.trim() != "0");
+    if has_yama && String::from_utf8_lossy(&output.stdout).contains("unpriv_bwrap") {
+        return Err(no_sandbox(
+            "AppArmor's profile for bubblewrap denies the capability that Yama asks of a patcher",
+        ));
+    }
+    Ok(())
+}
+
+fn not_started(error: &io::Error) -> Failure {
+    no_sandbox(&format!("`bwrap` can't be started: {error}"))
 }
 
 impl Setup<'_> {
@@ -104,8 +123,7 @@ impl Setup<'_> {
 
     /// The same with a snapshot in the sandbox.
     pub(crate) fn run_with(&self, trial: Trial, snapshot: Option<&[u8]>) -> Result<Observed, Failure> {
-        let mut child =
-            self.spawn(&trial).map_err(|error| no_sandbox(&format!("`bwrap` can't be started: {error}")))?;
+        let mut child = self.spawn(&trial).map_err(|error| not_started(&error))?;
         let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let limit = self.settings.timeout() * (STEPS_MAX + self.settings.compare.runs);
         let (done, finished) = mpsc::channel::<()>();
@@ -136,7 +154,8 @@ impl Setup<'_> {
                 }
                 Ok(observed)
             }
-            Ok(Err(Broken::Setup(why))) => Err(broken(&why)),
+            // A sandbox without its capabilities looks like a mistake in the rehearsal file.
+            Ok(Err(Broken::Setup(why))) => Err(require_sandbox().err().unwrap_or_else(|| broken(&why))),
             Ok(Err(Broken::OtherBuild(why))) => {
                 Err(Failure::by_target("the service runs no build that the bundle patches")
                     .with_code("wrong-build")
@@ -231,40 +250,20 @@ impl Setup<'_> {
             file.write_all_at(content, 0)?;
             files.push((file, path));
         }
-        let mut bwrap = Command::new(if self.system.is_some() { "unshare" } else { "bwrap" });
-        bwrap.env_clear().envs([("PATH", PATH), ("HOME", DIRECTORY)]).current_dir("/");
-        if let Some(system) = self.system {
-            bwrap.args(["--mount", "sh", "-c", AS_NOBODY]).arg(system);
-        } else if suture_os::process::effective_uid() == 0 {
-            bwrap.uid(NOBODY).gid(NOBODY);
-        }
-        bwrap.args(["--unshare-all", "--unshare-user", "--die-with-parent", "--new-session"]);
-        // Yama asks for this capability. It counts only within the sandbox's user namespace.
-        bwrap.args(["--cap-add", "CAP_SYS_PTRACE", "--hostname", "localhost"]);
-        self.mounts(&mut bwrap);
+        let mut launch = Launch::new(self.space(), self.system);
+        self.mounts(&mut launch);
         for (file, path) in &files {
-            fcntl(file, FcntlArg::F_SETFD(FdFlag::empty()))?;
-            let is_writable = matches!(trial, Trial::Updated(_)) && *path != Path::new(SUTURE);
-            bwrap
-                .args([
-                    "--perms",
-                    "0555",
-                    if is_writable { "--bind-data" } else { "--ro-bind-data" },
-                    &file.as_raw_fd().to_string(),
-                ])
-                .arg(path);
+            launch.program(file, path, matches!(trial, Trial::Updated(_)) && *path != Path::new(SUTURE))?;
         }
-        bwrap.args(["--chdir", DIRECTORY, SUTURE, INSIDE_COMMAND]);
-        bwrap.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
+        let mut command = launch.command(&[SUTURE, INSIDE_COMMAND])?;
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
     }
 
-    fn mounts(&self, bwrap: &mut Command) {
-        let space = self.space().to_string();
-        let empty = ["--size", &space, "--tmpfs"];
-        bwrap.args(empty).args(["/", "--proc", "/proc"]);
+    fn mounts(&self, bwrap: &mut Launch) {
+        bwrap.empty("/").args(["--proc", "/proc"]);
         // Packages and full updates run with the settings of the real service, and so on its ports.
         if self.system.is_some() || !self.replaced.is_empty() {
-            bwrap.args(["--cap-add", "CAP_NET_BIND_SERVICE"]);
+            bwrap.allow_low_ports();
             // For `--dev`, bubblewrap makes a second user namespace. No capability there opens a low port.
             for device in ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"] {
                 bwrap.args(["--dev-bind", device, device]);
@@ -275,16 +274,8 @@ impl Setup<'_> {
         } else {
             bwrap.args(["--dev", "/dev"]);
         }
-        bwrap.args(empty).arg("/dev/shm");
-        for path in SYSTEM.into_iter().filter(|path| self.system.is_none() || *path != "/etc") {
-            let system = self.system.filter(|_| !path.starts_with("/sys"));
-            match fs::read_link(system.unwrap_or(Path::new("/")).join(&path[1..])) {
-                Ok(target) => bwrap.arg("--symlink").arg(target).arg(path),
-                Err(_) => {
-                    bwrap.args(["--ro-bind-try", &format!("{}{path}", system.map_or("", |_| "/run")), path])
-                }
-            };
-        }
+        bwrap.empty("/dev/shm");
+        show_system(bwrap, self.system);
         for path in [DIRECTORY, "/tmp", "/var/tmp", "/run", "/run/lock"] {
             bwrap.args(["--dir", path]);
         }
@@ -298,8 +289,23 @@ impl Setup<'_> {
         }
         let copied = self.settings.copy.iter().map(PathBuf::as_path).filter(|path| path.is_absolute());
         for path in copied.chain([Path::new(OWN_SETTINGS)]).filter_map(visible).filter(|path| path.is_dir()) {
-            bwrap.args(empty).arg(path);
+            bwrap.empty(path);
         }
+    }
+}
+
+/// Mounts the directories of the host, or of another system. A copy gets the `/etc` of that one through the pipe.
+fn show_system(bwrap: &mut Launch, system: Option<&Path>) {
+    for path in SYSTEM.into_iter().filter(|path| system.is_none() || *path != "/etc") {
+        let system = system.filter(|_| !path.starts_with("/sys"));
+        match fs::read_link(system.unwrap_or(Path::new("/")).join(&path[1..])) {
+            Ok(target) => bwrap.arg("--symlink").arg(target).arg(path),
+            Err(_) => bwrap.args([
+                "--ro-bind-try",
+                &format!("{}{path}", system.map_or("", |_| STAGED_SYSTEM)),
+                path,
+            ]),
+        };
     }
 }
 

@@ -33,6 +33,9 @@ fn main() -> ExitCode {
         // The agent keeps the short time slices of the start, so that it wakes at once on busy CPUs.
         suture_process::use_normal_priority();
     }
+    if let Some(exit) = as_sandbox_helper() {
+        return exit;
+    }
     if cfg!(linked_statically) {
         suture_process::leave_out_name_services();
     }
@@ -49,6 +52,17 @@ fn main() -> ExitCode {
         Err(failure) => console.fail(&failure),
     };
     exit.into()
+}
+
+/// Builds and rehearsals start this program to enter their sandboxes. Its arguments are then those of other programs.
+fn as_sandbox_helper() -> Option<ExitCode> {
+    let mut words = std::env::args_os().skip(1);
+    let helper = match words.next()?.to_str()? {
+        suture_builder::ENTRY_COMMAND => suture_builder::enter_sandbox,
+        suture_rehearsal::LAUNCH_COMMAND => suture_rehearsal::launch,
+        _ => return None,
+    };
+    Some(helper(&words.collect::<Vec<_>>()))
 }
 
 /// Guesses whether the command patches processes, which may be waiting for this CPU. A false match,

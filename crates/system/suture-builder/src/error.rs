@@ -129,6 +129,12 @@ pub enum BuildError {
         /// The remedy.
         cure: &'static str,
     },
+    /// The artifact was rewritten after the linker.
+    #[error("BOLT has rewritten `{}`, and has dropped the relocations of its linker", artifact.display())]
+    FromBolt {
+        /// Relative to the source tree.
+        artifact: PathBuf,
+    },
     /// The build without the fix differs from the running one.
     #[error("the running program is not what the build command makes of `{}`: {why}", artifact.display())]
     NotTheRunningBuild {
@@ -186,9 +192,8 @@ impl BuildError {
             }
             Self::UnsupportedRuntime { .. } => Runtime::HELP.to_owned(),
             Self::NoPlace { .. } => "name an absolute path, without `..` and outside the system's directories".to_owned(),
-            Self::NoSandbox { .. } => {
-                "install the package bubblewrap, 0.7 or later; an ordinary user also needs user namespaces".to_owned()
-            }
+            Self::NoSandbox { .. } => suture_os::sandbox::remedy::find().to_owned(),
+            Self::FromBolt { .. } => "deploy and build the program without BOLT, or restart with the new build".to_owned(),
             Self::ForeignVariable { .. } => "make the build again without it".to_owned(),
             Self::PatchDoesNotApply { .. } => {
                 "give a unified diff (`git diff`, `diff -u`) against exactly this source tree".to_owned()

@@ -74,6 +74,7 @@ pub use package::{
 pub use package_file::PackageFile;
 pub use provenance::{Provenance, Record, Shipped, Tool};
 pub use rewrite::{Decisions, Rewritten};
+pub use sandbox::entry::{ENTRY_COMMAND, enter_sandbox};
 pub use sandbox::{downloader, require_sandbox};
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -132,6 +133,8 @@ pub enum Stage {
     Preparing,
     /// Building a package as it was shipped.
     BuildingTwin,
+    /// Fetching the record of a package's build, because the twin differs.
+    FetchingHistory,
     /// Downloading two published versions of a jar.
     FetchingJars,
     /// Copying and digesting the source tree.
@@ -147,6 +150,7 @@ impl std::fmt::Display for Stage {
         f.write_str(match self {
             Self::FindingSources => "looking for the sources of the package",
             Self::Preparing => "getting the source of the package and what its build needs",
+            Self::FetchingHistory => "fetching the record of its build, because the rebuild differs",
             Self::BuildingTwin => "building the package as it was shipped",
             Self::FetchingJars => "fetching both versions of the jar",
             Self::Copying => "copying the source tree",

@@ -3,6 +3,7 @@
 //! An ordinary user's sandbox is a user namespace. For root, bubblewrap mounts as root, so that it reaches
 //! toolchains under `/root`, and the command then runs as [`BUILD_USER`].
 
+pub(crate) mod entry;
 pub(crate) mod files;
 pub(crate) mod installer;
 
@@ -12,6 +13,10 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
+
+use entry::{Entry, FILTER, NO_KEYRINGS};
+use suture_os::sandbox::CapabilitySet;
 
 use crate::error::BuildError;
 use crate::wrappers;
@@ -32,23 +37,9 @@ pub(crate) const SYSTEM_PLACE: &str = "/system";
 const LAUNCH: &str = r#"for fd in /proc/self/fd/*; do fd=${fd##*/}; [ "$fd" -le 2 ] || eval "exec $fd>&-"; done
 umask 022; ulimit -f 16777216 2> /dev/null
 exec "$@" 3< <(printf "$0")"#;
-/// The shell stays process 1. When it has ended, so has every process that could still change the output.
-const INIT: &str = r#""$@"; exit"#;
 
-/// A seccomp program for x86-64 and i386. No namespace hides the kernel's keyrings, so their calls get `ENOSYS`.
-const NO_KEYRINGS: [(u8, u8, u8, u32); 11] = [
-    (0x20, 0, 0, 4),           // load the architecture
-    (0x15, 0, 3, 0x4000_0003), // if i386:
-    (0x20, 0, 0, 0),           //   load the number
-    (0x35, 0, 6, 286),         //   allow those below add_key
-    (0x25, 5, 4, 288),         //   allow those above keyctl
-    (0x20, 0, 0, 0),           // load the number
-    (0x54, 0, 0, 0x3fff_ffff), // clear the bit of x32
-    (0x35, 0, 2, 248),         // allow those below add_key
-    (0x25, 1, 0, 250),         // allow those above keyctl
-    (0x06, 0, 0, 0x0005_0026), // deny
-    (0x06, 0, 0, 0x7fff_0000), // allow
-];
+/// The entry that has worked last.
+static ENTRY: Mutex<Option<Entry>> = Mutex::new(None);
 
 /// The content of one path in a sandbox.
 #[derive(Debug, Clone)]
@@ -98,12 +89,21 @@ pub(crate) fn is_free(path: &Path) -> bool {
 
 /// Fails unless this machine can run untrusted builds.
 pub fn require_sandbox() -> Result<(), BuildError> {
-    let why = match Sandbox::of_host().shell("true").and_then(|mut command| command.output()) {
-        Ok(output) if output.status.success() => return Ok(()),
-        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-        Err(error) => error.to_string(),
-    };
-    Err(BuildError::NoSandbox { why })
+    find_entry().map(drop).map_err(|why| BuildError::NoSandbox { why })
+}
+
+/// Tries a sandbox. The helper is only for root, because an ordinary user's sandbox needs no capabilities.
+fn find_entry() -> Result<Entry, String> {
+    let attempt =
+        |entry| match Sandbox::of_host().shell_by(entry, "true").and_then(|mut command| command.output()) {
+            Ok(output) if output.status.success() => Ok(entry),
+            Ok(output) => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
+            Err(error) => Err(error.to_string()),
+        };
+    let found = attempt(Entry::Bubblewrap)
+        .or_else(|why| build_user().and_then(|_| attempt(Entry::Helper).ok()).ok_or(why));
+    *ENTRY.lock().unwrap_or_else(PoisonError::into_inner) = found.as_ref().ok().copied();
+    found
 }
 
 /// A command for a program that downloads. The user of the sandbox must be able to read its files.
@@ -226,71 +226,78 @@ impl Sandbox {
 
     /// A shell that runs `script` inside. The caller must redirect its output, which may be a terminal.
     pub(crate) fn shell(&self, script: &str) -> io::Result<Command> {
+        let known = *ENTRY.lock().unwrap_or_else(PoisonError::into_inner);
+        self.shell_by(known.map_or_else(find_entry, Ok).map_err(io::Error::other)?, script)
+    }
+
+    fn shell_by(&self, entry: Entry, script: &str) -> io::Result<Command> {
         let find =
             |name| wrappers::find(name).ok_or_else(|| io::Error::other(format!("`{name}` is not in PATH")));
         let bytes =
             NO_KEYRINGS.iter().flat_map(|&(code, yes, no, value)| [[code, 0, yes, no], value.to_le_bytes()]);
         let filter: Vec<_> = bytes.flatten().map(|byte| format!("\\x{byte:02x}")).collect();
-        let bwrap = find("bwrap")?;
-        let mut command = Command::new(find("bash")?);
-        command.env_clear().env("PATH", SYSTEM_PATH).current_dir("/").stdin(Stdio::null());
-        command.args(["--norc", "-c", LAUNCH, &filter.concat()]).arg(bwrap);
-        command.args([
+        let mut bwrap = Command::new(find("bwrap")?);
+        bwrap.args([
             "--unshare-pid",
             "--unshare-net",
             "--unshare-ipc",
             "--unshare-uts",
             "--unshare-cgroup-try",
         ]);
-        command.args([
+        bwrap.args([
             "--die-with-parent",
             "--new-session",
-            "--as-pid-1",
             "--seccomp",
-            "3",
+            &FILTER.to_string(),
             "--cap-drop",
             "ALL",
         ]);
-        self.enter(&mut command)?;
+        if build_user().is_none() {
+            bwrap.arg("--unshare-user");
+        }
+        if self.kind == Kind::Root && build_user().is_some() {
+            Self::of_host().add_mounts(&mut bwrap, "/")?;
+            self.add_mounts(&mut bwrap, SYSTEM_PLACE)?;
+        } else {
+            self.add_mounts(&mut bwrap, "/")?;
+        }
+        let (capabilities, change) = self.change_of_user();
+        let mut command = Command::new(find("bash")?);
+        command.env_clear().env("PATH", SYSTEM_PATH).current_dir("/").stdin(Stdio::null());
+        command
+            .args(["--norc", "-c", LAUNCH, &filter.concat()])
+            .args(entry.words(&bwrap, capabilities))
+            .args(change);
         // The variables are set only after the change of user.
         let variables = self.variables.iter().map(|(name, value)| [&**name, value].join(OsStr::new("=")));
         command.args(["env", "-i"]).args(variables).args(["/bin/sh", "-c", script]);
         Ok(command)
     }
 
-    /// Adds the mounts, and the programs that give up root's privileges.
-    fn enter(&self, bwrap: &mut Command) -> io::Result<()> {
-        let init = ["/bin/sh", "-c", INIT, "sh"];
-        let Some(id) = build_user() else {
-            self.add_mounts(bwrap, "/")?;
-            bwrap.arg("--unshare-user").args(init);
-            return Ok(());
-        };
-        if self.kind == Kind::Root {
-            Self::of_host().add_mounts(bwrap, "/")?;
-        }
-        self.add_mounts(bwrap, if self.kind == Kind::Root { SYSTEM_PLACE } else { "/" })?;
-        bwrap.args(["--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID", "--cap-add", "CAP_SETPCAP"]);
-        match self.kind {
-            Kind::Host => bwrap
-                .args(init)
-                .args(["setpriv", &format!("--reuid={id}"), &format!("--regid={id}")])
-                .args(["--clear-groups", "--inh-caps=-all", "--bounding-set=-all"]),
-            Kind::Root => bwrap
-                .args(["--cap-add", "CAP_SYS_CHROOT"])
-                .args(init)
-                .args(["setpriv", "--inh-caps=-all", "unshare", &format!("--root={SYSTEM_PLACE}")])
-                .args([format!("--setuid={id}"), format!("--setgid={id}")]),
+    /// The programs that give up root's privileges, and the capabilities that they need.
+    fn change_of_user(&self) -> (CapabilitySet, Vec<String>) {
+        let Some(id) = build_user() else { return (CapabilitySet::empty(), Vec::new()) };
+        let words = |line: &str| line.split(' ').map(str::to_owned).collect();
+        let (more, words) = match self.kind {
+            Kind::Host => (
+                CapabilitySet::empty(),
+                words(&format!(
+                    "setpriv --reuid={id} --regid={id} --clear-groups --inh-caps=-all --bounding-set=-all"
+                )),
+            ),
+            Kind::Root => (
+                CapabilitySet::SYS_CHROOT,
+                words(&format!(
+                    "setpriv --inh-caps=-all unshare --root={SYSTEM_PLACE} --setuid={id} --setgid={id}"
+                )),
+            ),
             // Some kernels let only an administrator make a user namespace.
-            Kind::Installer => bwrap.args(["--cap-add", "CAP_SYS_ADMIN"]).args(init).args([
-                "bash",
-                "--norc",
-                "-c",
-                installer::ENTER,
-                &installer::id_map(),
-            ]),
+            Kind::Installer => (
+                CapabilitySet::SYS_ADMIN,
+                ["bash", "--norc", "-c", installer::ENTER, &installer::id_map()].map(str::to_owned).into(),
+            ),
         };
-        Ok(())
+        (CapabilitySet::SETUID | CapabilitySet::SETGID | CapabilitySet::SETPCAP | more, words)
     }
 
     fn add_mounts(&self, bwrap: &mut Command, top: &str) -> io::Result<()> {

@@ -6,4 +6,5 @@ pub mod files;
 pub mod lock;
 pub mod owners;
 pub mod process;
+pub mod sandbox;
 pub mod sockets;
