@@ -50,9 +50,9 @@ pub fn explain_unreadable(report: &mut Report, cause: &str, help: &str) {
 
 /// Compares two builds of one program.
 pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, options: &Options) -> Comparison {
-    let runtime =
-        preconditions::runtime("old build", old).or_else(|| preconditions::runtime("new build", new));
-    if let Some(refusal) = runtime {
+    let foreign =
+        preconditions::foreign("old build", old).or_else(|| preconditions::foreign("new build", new));
+    if let Some(refusal) = foreign {
         return refused(Report::default(), vec![refusal]);
     }
     let mut obstacles = preconditions::preconditions(old, new);
@@ -74,6 +74,9 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     let ignored = |name: &str| options.ignored_symbols.contains(name);
     let objects = data::compare(&old_side, &new_side, &mut pairs, debug, options);
     let same = Same::new((&old_side, &new_side), &pairs, debug, &ignored);
+    if let Some(refusal) = instrumented::control_flow(&same) {
+        return refused(Report::default(), vec![refusal]);
+    }
     let changed = changed_functions(&same);
     let pointed_to = stale_pointers::compare(&same, &changed, &objects);
     let mut work = Work { changed, overwrites: objects.overwrites };

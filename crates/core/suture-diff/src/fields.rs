@@ -292,6 +292,10 @@ fn is_number(build: &Build<'_>, symbol: u32) -> bool {
     let found = build.symbols().get(symbol as usize).filter(|found| found.absolute);
     // Linkers give labels such as `_end` as numbers too.
     found.is_some_and(|found| {
+        // The checks of clang's CFI get their small numbers so, which look like addresses in a PIE.
+        if found.name.starts_with("__typeid_") {
+            return true;
+        }
         let loaded = build.segments().iter().filter(|segment| segment.size > 0);
         !loaded.into_iter().any(|segment| found.address.wrapping_sub(segment.address) <= segment.size)
     })

@@ -23,7 +23,7 @@ pub struct Readiness {
 
 /// Finds the obstacles to patching each function of `build`.
 pub fn examine(build: &Build<'_>) -> Readiness {
-    if let Some(refusal) = preconditions::runtime("build", build) {
+    if let Some(refusal) = preconditions::foreign("build", build) {
         return Readiness { missing: vec![refusal], ..Readiness::default() };
     }
     let mut missing = preconditions::of_build("build", build);

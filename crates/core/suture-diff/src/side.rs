@@ -1,6 +1,7 @@
 //! One of the two builds, indexed for the comparison: its functions and objects as *entities*, and
 //! every address that anything refers to.
 
+mod cfi;
 mod contents;
 mod labels;
 mod listed;
@@ -121,6 +122,9 @@ impl<'b, 'd> Side<'b, 'd> {
         };
         side.collect_entities();
         side.give_sizes();
+        for (id, len) in side.cfi_entries() {
+            side.entities[id as usize].size = len;
+        }
         side.find_parents();
         side.collect_references();
         side

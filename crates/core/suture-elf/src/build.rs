@@ -164,6 +164,11 @@ impl<'d> Build<'d> {
         self.sections.iter().find(|section| section.name == name)
     }
 
+    /// Whether BOLT has rewritten the file after the linker. It moves code, and drops the linker's relocations.
+    pub fn is_from_bolt(&self) -> bool {
+        self.section(".note.bolt_info").is_some()
+    }
+
     /// The loaded section in which `address` lies.
     pub fn section_at(&self, address: u64) -> Option<&Section<'d>> {
         let after = self.section_starts.partition_point(|(start, _)| *start <= address);

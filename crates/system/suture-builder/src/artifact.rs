@@ -85,13 +85,16 @@ pub(crate) fn remove_if_go(scratch: &Scratch, artifact: &Path) -> Result<(), Bui
     Ok(())
 }
 
-/// Refuses a file of a JVM that is no jar, and one of Go that takes no patch.
+/// Refuses a file of a JVM that is no jar, one of Go that takes no patch, and the output of BOLT.
 pub(crate) fn check_runtime(artifact: &Path, content: &[u8]) -> Result<(), BuildError> {
     let subject = format!("`{}`", artifact.display());
     let why = match (Runtime::of_file(content), Build::parse(content)) {
         (Some(Runtime::Go), Ok(build)) => {
             suture_go::obstacle(GoBuild { build: &build, file: content }, &subject)
                 .map(|refusal| refusal.message)
+        }
+        (_, Ok(build)) if build.is_from_bolt() => {
+            return Err(BuildError::FromBolt { artifact: artifact.to_owned() });
         }
         (runtime, _) => runtime.filter(|_| !is_jar(content)).map(|runtime| runtime.reason(&subject)),
     };

@@ -52,6 +52,7 @@ mod support;
 mod surroundings;
 mod texts;
 mod tls;
+mod toolchains;
 mod tools;
 mod transient;
 mod unwinders;

@@ -56,6 +56,33 @@ pub(super) fn counters(same: &Same<'_, '_, '_>, changed: &[Changed]) -> Option<R
     found.map(|(new, option)| refusal(option, names::demangle(same.new.entity(new).name)))
 }
 
+/// Refuses a change of the jump tables of clang's CFI. The checks of new code would not fit the tables of the process.
+pub(super) fn control_flow(same: &Same<'_, '_, '_>) -> Option<Refusal> {
+    let (old, new) = (same.old.cfi_entries(), same.new.cfi_entries());
+    // A check subtracts the address of one entry from the pointer, so the distances count too.
+    let follows = |side: &Side<'_, '_>, entries: &[(EntityId, u64)], at: usize| {
+        let before = at.checked_sub(1).map(|before| side.entity(entries[before].0));
+        before.is_some_and(|before| before.address + before.size == side.entity(entries[at].0).address)
+    };
+    let is_kept = |at: &usize| {
+        old.get(*at).zip(new.get(*at)).is_some_and(|((was, _), (is, _))| {
+            same.pairs.new_of(*was) == Some(*is)
+                && same.code_difference(*was, *is).is_none()
+                && follows(same.old, &old, *at) == follows(same.new, &new, *at)
+        })
+    };
+    let at = (0..old.len().max(new.len())).find(|at| !is_kept(at))?;
+    let entry = new.get(at).map_or_else(|| same.old.entity(old[at].0), |(id, _)| same.new.entity(*id));
+    let name = entry.names.iter().find(|name| !name.starts_with("__typeid_")).unwrap_or(&entry.name);
+    Some(Refusal {
+        message: "the fix changes the table of functions that -fsanitize=cfi-icall lets indirect calls reach"
+            .to_owned(),
+        help: "let the fix take the addresses of the same functions as before, or restart with the new build"
+            .to_owned(),
+        ..refusal("", names::demangle(name))
+    })
+}
+
 pub(super) fn refusal(option: &str, symbol: String) -> Refusal {
     Refusal {
         code: RefusalCode::InstrumentedBuild,

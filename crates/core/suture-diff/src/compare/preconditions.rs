@@ -48,8 +48,14 @@ pub(super) fn preconditions(old: &Build<'_>, new: &Build<'_>) -> Vec<Refusal> {
     refusals
 }
 
-/// Refuses Go and the JVM. It stands alone, because the advice of other refusals would lead nowhere.
-pub(crate) fn runtime(which: &str, build: &Build<'_>) -> Option<Refusal> {
+/// Refuses Go, the JVM and BOLT's output. It stands alone, because the advice of other refusals would lead nowhere.
+pub(crate) fn foreign(which: &str, build: &Build<'_>) -> Option<Refusal> {
+    if build.is_from_bolt() {
+        let message =
+            format!("BOLT has rewritten the {which}, and has dropped the relocations of its linker");
+        let help = "deploy and compare the builds from before BOLT, or restart with the new build";
+        return Some(whole(RefusalCode::NoRelocations, &message, help));
+    }
     let reason = Runtime::of_build(build)?.reason(&format!("the {which}"));
     Some(whole(RefusalCode::UnsupportedRuntime, &reason, Runtime::HELP))
 }

@@ -7,6 +7,7 @@
 mod aligned;
 mod code;
 mod constants;
+mod nameless;
 mod partners;
 
 use crate::data::{self, Objects};
@@ -22,6 +23,7 @@ pub(super) fn compare(same: &Same<'_, '_, '_>, changed: &[Changed], objects: &Ob
     let mut found = constants::compare(same, objects);
     found.extend(code::labels(same, changed));
     found.extend(code::folded(same));
+    found.extend(nameless::compare(same, changed));
     found.extend(partners::compare(same, changed));
     found.extend(aligned::compare(same, changed));
     found

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use iced_x86::{Decoder, DecoderOptions};
+use suture_elf::relocations::kind;
+
 use super::refusal;
 use crate::equivalence::{Changed, Same};
-use crate::fields::{Field, Form};
+use crate::fields::{self, Field, Form};
 use crate::names;
 use crate::referent::{self, Meaning};
 use crate::side::{Entity, EntityId, EntityKind, Side};
@@ -42,15 +45,18 @@ pub(super) fn folded(same: &Same<'_, '_, '_>) -> Vec<Refusal> {
     let refused = parted.map(|(old, new)| {
         let names: Vec<String> =
             same.old.entity(old).names.iter().map(|name| names::demangle(name)).collect();
-        let message = format!(
-            "the old build has one function for {}, and pointers to it may be meant for each of them",
-            names.join(" and ")
-        );
-        let help =
-            "link both builds without folding (--icf=none, -fno-ipa-icf), or restart with the new build";
-        refusal(RefusalCode::UnresolvedReference, same.new, new, &message, help)
+        ambiguous(same.new, new, &names.join(" and "))
     });
     refused.collect()
+}
+
+/// The refusal for a function that stands for several, which `names` lists.
+pub(super) fn ambiguous(side: &Side<'_, '_>, function: EntityId, names: &str) -> Refusal {
+    let message = format!(
+        "the old build has one function for {names}, and pointers to it may be meant for each of them"
+    );
+    let help = "link both builds without folding (--icf=none, -fno-ipa-icf), or restart with the new build";
+    refusal(RefusalCode::UnresolvedReference, side, function, &message, help)
 }
 
 /// The functions, indexed by their unique names.
@@ -67,15 +73,37 @@ fn by_name<'d>(side: &Side<'_, 'd>) -> BTreeMap<&'d str, EntityId> {
 }
 
 /// Whether a function's address escapes from code or is the initial value of a variable.
-fn address_escapes(side: &Side<'_, '_>, function: EntityId) -> bool {
+pub(super) fn address_escapes(side: &Side<'_, '_>, function: EntityId) -> bool {
     (0..).zip(&side.entities).any(|(id, entity)| {
         let mut fields = side.fields(id);
+        if fields.iter().flat_map(|field| pooled(side, id, field)).any(|(_, own)| own == function) {
+            return true;
+        }
         fields.retain(|field| address_of(side, id, field) == Some(function));
         match entity.kind {
             EntityKind::Object => entity.writable && !fields.is_empty(),
             _ => !fields.is_empty() && passes_on(side, id, &fields),
         }
     })
+}
+
+/// The addresses of functions that an instruction loads from an unnamed constant, each with its place there.
+///
+/// Without PIE, gcc does that to store several pointers at once.
+pub(super) fn pooled(side: &Side<'_, '_>, holder: EntityId, field: &Field) -> Vec<(u64, EntityId)> {
+    let relocations = |len: u64| side.build.relocations_in(field.address, field.address.saturating_add(len));
+    let is_unnamed = || side.at(field.address).is_none_or(|id| side.is_content(id));
+    if !field.accesses || field.form == Form::Branch || relocations(8).is_empty() || !is_unnamed() {
+        return Vec::new();
+    }
+    let mut code = Decoder::new(64, side.bytes(holder).unwrap_or_default(), DecoderOptions::NONE).into_iter();
+    let instruction = code.find(|instruction| instruction.next_ip() == u64::from(field.end));
+    let loaded = relocations(instruction.map_or(0, |instruction| instruction.memory_size().size() as u64));
+    let function = |place: u64| {
+        let id = side.at(fields::pointer(side.build, place)?)?;
+        (side.entity(id).kind == EntityKind::Function).then_some((place, id))
+    };
+    loaded.iter().filter(|own| own.kind == kind::ABS64).filter_map(|own| function(own.address)).collect()
 }
 
 /// The function whose address a field of `holder` takes. Branch targets don't count.
