@@ -83,9 +83,10 @@ pub fn prepare_package(
     on_stage: &mut dyn FnMut(Stage),
 ) -> Result<Shipped, BuildError> {
     watched(on_stage, |watch, on_stage| {
-        let job = Job::start(watch, order, None, &Debian, on_stage)?;
-        job.twin(on_stage)?;
-        Ok(job.shipped(Vec::new()))
+        Job::run(watch, order, None, on_stage, |job, on_stage| {
+            job.twin(on_stage)?;
+            Ok(job.shipped(Vec::new()))
+        })
     })
 }
 
@@ -98,18 +99,20 @@ pub fn build_package(
     on_stage: &mut dyn FnMut(Stage),
 ) -> Result<Pair, BuildError> {
     watched(on_stage, |watch, on_stage| {
-        let (job, change) = match fix {
-            Fix::Patch(diff) => {
-                (Job::start(watch, order, None, &Debian, on_stage)?, Change::Patch(diff.to_vec()))
-            }
-            Fix::Version(version) => {
-                let job = Job::start(watch, order, Some(version), &Debian, on_stage)?;
-                let other =
-                    job.distribution.other_version(watch, &job.root, &job.package, version, order.origins)?;
-                (job, Change::Version(other))
-            }
-        };
-        job.pair(&change, on_stage)
+        let version = if let Fix::Version(version) = fix { Some(version) } else { None };
+        Job::run(watch, order, version, on_stage, |job, on_stage| {
+            let change = match fix {
+                Fix::Patch(diff) => Change::Patch(diff.to_vec()),
+                Fix::Version(version) => Change::Version(job.distribution.other_version(
+                    watch,
+                    &job.root,
+                    &job.package,
+                    version,
+                    order.origins,
+                )?),
+            };
+            job.pair(&change, on_stage)
+        })
     })
 }
 
@@ -153,6 +156,43 @@ struct Job<'a> {
 }
 
 impl<'a> Job<'a> {
+    /// Does work that needs the twin. If that differs, the work is repeated in the environment that the distribution has recorded.
+    fn run<T>(
+        watch: &'a Watch,
+        order: PackageOrder<'a>,
+        version: Option<&str>,
+        on_stage: &mut dyn FnMut(Stage),
+        work: impl Fn(&Self, &mut dyn FnMut(Stage)) -> Result<T, BuildError>,
+    ) -> Result<T, BuildError> {
+        let job = Self::start(watch, order, version, &Debian, on_stage)?;
+        let mut result = work(&job, on_stage);
+        // The next job may want the same root.
+        let Self { distribution, package, root, .. } = job;
+        drop(root);
+        let may_improve = matches!(&result, Err(BuildError::Package(PackageError::NoTwin(difference)))
+            if difference.substitutes.as_ref().is_none_or(|missing| !missing.is_empty()));
+        if !may_improve || !order.origins.fetches_history {
+            return result;
+        }
+        on_stage(Stage::FetchingHistory);
+        let mut history = distribution.fetch_history(watch, &package, order.origins, order.cache)?;
+        match history.has_grown.then(|| Self::start(watch, order, version, distribution, on_stage)) {
+            Some(Ok(job)) => result = work(&job, on_stage),
+            // The first twin stays in use, so that its differences can still be accepted.
+            Some(Err(error)) => {
+                distribution.forget_history(&package, order.cache);
+                let BuildError::Package(error) = error else { return Err(error) };
+                let words = error.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+                history.failure = Some(format!("the recorded environment can't be made, because {words}"));
+            }
+            None => {}
+        }
+        if let Err(BuildError::Package(PackageError::NoTwin(difference))) = &mut result {
+            difference.unfetched = history.failure;
+        }
+        result
+    }
+
     fn start(
         watch: &'a Watch,
         order: PackageOrder<'a>,

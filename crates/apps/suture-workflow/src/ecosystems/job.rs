@@ -134,6 +134,7 @@ pub(crate) fn package(
         sources: sources.directory.clone(),
         archives: sources.archives.clone(),
         buildinfo: None,
+        fetches_history: true,
         timeout: PACKAGE_TIMEOUT,
         cache: Some(sources.cache.clone()),
         checks_release: true,

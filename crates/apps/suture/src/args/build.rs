@@ -212,6 +212,7 @@ impl BuildArgs {
             sources: args.sources.clone(),
             archives: args.archives.clone(),
             buildinfo: args.buildinfo.clone(),
+            fetches_history: false,
             timeout: args.timeout,
             cache: args.cache.clone(),
             checks_release: false,

@@ -97,6 +97,7 @@ isolate_environment() {
   # The toolchains and Go's compiled standard library stay those of the real user.
   export RUSTUP_HOME=${RUSTUP_HOME:-$HOME/.rustup} GOCACHE=${GOCACHE:-$HOME/.cache/go-build}
   export HOME=$WORK/home TMPDIR=$WORK/tmp SUTURE_STATE_DIR=$WORK/state PATH=$WORK/bin:$PATH:/usr/sbin
+  export SUTURE_BUILDINFO_URL=file:$WORK/records SUTURE_SNAPSHOT_URL=file:$WORK/snapshots
 }
 
 umask 022

@@ -47,7 +47,7 @@ pub enum PackageError {
     #[error("the source of {package} {} is not available: {said}", version.escape_debug())]
     NoSource { package: String, version: String, said: String },
     #[error("the build dependencies can't be installed:\n{said}")]
-    NoDependencies { said: String },
+    NoDependencies { said: String, log: Option<PathBuf> },
     #[error("{package} {version} is the version that runs")]
     SameVersion { package: String, version: String },
     #[error("the build {which} was stopped after {} s", timeout.as_secs())]
@@ -77,6 +77,8 @@ pub struct TwinDifference {
     pub resized: Vec<String>,
     /// Recorded build dependencies that were not available. `None` without a record.
     pub substitutes: Option<Vec<String>>,
+    /// Why the record or its build dependencies could not be fetched, if that was tried.
+    pub unfetched: Option<String>,
 }
 
 impl Display for TwinDifference {
@@ -103,6 +105,7 @@ impl TwinDifference {
             Some(missing) if missing.is_empty() => "the environment is the recorded one, so the build depends on the time or the machine".to_owned(),
             Some(missing) => format!("the distribution built it with {}: give these with --archive or --sources", list(missing)),
         };
+        let cause = self.unfetched.iter().fold(cause, |cause, why| format!("{why}; {cause}"));
         if self.parts.is_empty() {
             return cause;
         }
@@ -168,6 +171,12 @@ impl PackageError {
             Self::BadBuildInfo { .. } => "give the amd64 .buildinfo file of the version that runs",
             Self::NoSource { .. } => {
                 "add a snapshot of the archive with --archive, or a directory with the .dsc and its files with --sources"
+            }
+            Self::NoDependencies { log: Some(log), .. } => {
+                return format!(
+                    "the whole output is in `{}`; if packages are missing, add an archive with --archive",
+                    log.display()
+                );
             }
             Self::NoDependencies { .. } => "add an archive that has them with --archive",
             Self::SameVersion { .. } => {

@@ -8,6 +8,7 @@ mod changelog;
 mod coverage;
 mod database;
 mod dpkg;
+mod history;
 mod offers;
 mod quilt;
 pub(super) mod release;
@@ -25,7 +26,7 @@ use std::time::{Duration, SystemTime};
 use sha2::{Digest as _, Sha256};
 use suture_identify::debian::{control, version};
 
-use super::distribution::{Distribution, Origins, Package};
+use super::distribution::{Distribution, History, Origins, Package};
 use super::root::Root;
 use super::tool;
 use crate::crate_hashes::Pass;
@@ -136,7 +137,10 @@ impl Distribution for Debian {
         origins: Origins<'_>,
         cache: &Path,
     ) -> Result<Root, BuildError> {
-        let record = buildinfo::find(package, origins)?;
+        let kept = history::Kept::of(package, cache);
+        let archives = [origins.archives, &kept.archives(origins)].concat();
+        let origins = Origins { archives: &archives, ..origins };
+        let record = kept.record(origins)?;
         let of_record =
             record.as_ref().map(|record| format!("_{}", hex::encode(&Sha256::digest(record)[..6])));
         let name = format!(
@@ -171,6 +175,20 @@ impl Distribution for Debian {
         root.build_at(known, Path::new(BUILD_DIRECTORY).join(directory))
             .map_err(BuildError::doing("preparing the build"))?;
         Ok(root)
+    }
+
+    fn fetch_history(
+        &self,
+        watch: &Watch,
+        package: &Package,
+        origins: Origins<'_>,
+        cache: &Path,
+    ) -> Result<History, BuildError> {
+        history::Kept::of(package, cache).complete(watch, origins)
+    }
+
+    fn forget_history(&self, package: &Package, cache: &Path) {
+        history::Kept::of(package, cache).forget();
     }
 
     fn substitutes(&self, root: &Root) -> Option<Vec<String>> {

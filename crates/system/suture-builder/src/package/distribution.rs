@@ -30,6 +30,17 @@ pub struct Origins<'a> {
     pub buildinfo: Option<&'a Path>,
     /// The cache. It keeps downloaded packages, because archives drop a version when the next one comes.
     pub cache: Option<&'a Path>,
+    /// Whether the record and its old build dependencies are fetched from the distribution when a twin differs.
+    pub fetches_history: bool,
+}
+
+/// The result of fetching the record of a build, and finding its build dependencies.
+#[derive(Debug, Default)]
+pub(super) struct History {
+    /// Whether more is known than before, so that another twin is worth building.
+    pub(super) has_grown: bool,
+    /// Why a part is missing.
+    pub(super) failure: Option<String>,
 }
 
 pub(super) trait Distribution {
@@ -78,6 +89,18 @@ pub(super) trait Distribution {
         origins: Origins<'_>,
         cache: &Path,
     ) -> Result<Root, BuildError>;
+
+    /// Fetches what the distribution has kept of the environment of a build, for the next [`prepare`](Self::prepare).
+    fn fetch_history(
+        &self,
+        watch: &Watch,
+        package: &Package,
+        origins: Origins<'_>,
+        cache: &Path,
+    ) -> Result<History, BuildError>;
+
+    /// Removes what [`fetch_history`](Self::fetch_history) has kept.
+    fn forget_history(&self, package: &Package, cache: &Path);
 
     /// The recorded build dependencies that the root has in another version. `None` without a record.
     fn substitutes(&self, root: &Root) -> Option<Vec<String>>;

@@ -53,6 +53,7 @@ pub(super) fn proven(
             parts,
             resized: twin::resized(shipped, build),
             substitutes,
+            unfetched: None,
         }))
         .into()
     })

@@ -58,7 +58,7 @@ impl Root {
     pub(super) fn check(&self) -> Result<(), BuildError> {
         if !self.is_intact() {
             let said = "an install script has replaced /suture in the build root".to_owned();
-            return Err(PackageError::NoDependencies { said }.into());
+            return Err(PackageError::NoDependencies { said, log: None }.into());
         }
         files::directory(&self.own(""), 0o755).map_err(BuildError::doing("installing packages"))
     }

@@ -33,7 +33,16 @@ pub(crate) fn attempt(watch: &Watch, command: &mut Command) -> Result<Result<Str
     if output.status.success() {
         return Ok(Ok(String::from_utf8_lossy(&output.stdout).into_owned()));
     }
-    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    cause(&text(output)).map(Err)
+}
+
+/// Both output streams of a tool.
+pub(super) fn text(output: Output) -> String {
+    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+}
+
+/// The lines that say why a tool has failed. The error is a cause that any tool can have.
+pub(super) fn cause(said: &str) -> Result<String, BuildError> {
     let line_with = |signs: &[&str]| {
         said.lines()
             .find(|line| signs.iter().any(|sign| line.contains(sign)))
@@ -46,7 +55,15 @@ pub(crate) fn attempt(watch: &Watch, command: &mut Command) -> Result<Result<Str
         return Err(PackageError::NoNetwork { said }.into());
     }
     let lines: Vec<&str> = said.lines().collect();
-    Ok(Err(lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n")))
+    let last = lines.len().saturating_sub(LINES_SHOWN);
+    // dpkg goes on after an error, and its later errors often only follow from the first.
+    let first = lines.iter().position(|line| line.starts_with("dpkg: error")).map(|at| at.saturating_sub(2));
+    Ok(lines[first.map_or(last, |first| first.min(last))..]
+        .iter()
+        .take(LINES_SHOWN)
+        .copied()
+        .collect::<Vec<_>>()
+        .join("\n"))
 }
 
 /// The output of a query, whatever its exit code: tools fail if they know only a part of the answer.

@@ -144,6 +144,7 @@ fn origins(package: &Package) -> Result<Origins<'_>, Failure> {
         archives: &package.archives,
         buildinfo: package.buildinfo.as_deref(),
         cache: None,
+        fetches_history: package.fetches_history,
     })
 }
 

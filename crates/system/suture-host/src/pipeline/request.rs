@@ -95,6 +95,9 @@ pub struct Package {
     pub archives: Vec<String>,
     /// The distribution's record of the build.
     pub buildinfo: Option<PathBuf>,
+    /// Whether that record and its old build dependencies are fetched when the twin differs.
+    #[serde(default)]
+    pub fetches_history: bool,
     /// The time limit of each build.
     pub timeout: Duration,
     /// Where builds are kept. Defaults to the user's cache.

@@ -122,7 +122,8 @@ pub(super) fn update(
 /// Installs the build dependencies of a source package, without a record of their versions.
 ///
 /// Programs contain the versions of the libraries that they were built with. So a package of the
-/// release gets the libraries of the release, and a security update gets the newest.
+/// release gets the libraries of the release, and an update gets the newest. Ubuntu builds its security
+/// updates without its other updates.
 pub(super) fn install_likely(
     watch: &Watch,
     root: &Root,
@@ -132,9 +133,9 @@ pub(super) fn install_likely(
     let listed = tool::run(watch, command("apt-cache", root).args(["madison", &package.source]))?;
     let codename = archives::codename().unwrap_or_default();
     let release = archives::Release::of_system(&codename)?;
-    if is_of_release(&listed, &package.version, &release) {
-        prefer(root, &format!("Package: *\nPin: release n={codename}\nPin-Priority: 1001\n"))?;
-    }
+    let indexes = ["indextargets", "--format", "$(RELEASE) $(SUITE) $(CODENAME)", "Created-By: Packages"];
+    let indexes = tool::run(watch, command("apt-get", root).args(indexes))?;
+    prefer(root, &pins(&suites_with(&listed, &package.version), &indexes, &release))?;
     install(watch, root, &["dist-upgrade"], &[])?;
     install(watch, root, &["--arch-only", "build-dep"], &[dsc.to_owned()])
 }
@@ -183,7 +184,7 @@ pub(super) fn substitutes(root: &Root, record: &BuildInfo) -> Vec<String> {
 pub(super) fn finish(watch: &Watch, root: &Root) -> Result<(), BuildError> {
     install(watch, root, &["--no-remove", "install", "fakeroot"], &[])?;
     match install(watch, root, &["--no-remove", "install", "ccache"], &[]) {
-        Err(BuildError::Package(PackageError::NoDependencies { said })) => {
+        Err(BuildError::Package(PackageError::NoDependencies { said, .. })) => {
             tracing::info!(said, "building without a compiler cache");
         }
         installed => installed?,
@@ -302,9 +303,7 @@ pub(super) fn install(
         .args(["-o", &dpkg, "-q", "--yes", "--allow-downgrades"])
         .args(verb)
         .args(packages);
-    let installed = tool::attempt(watch, &mut apt);
-    root.check()?;
-    Ok(installed?.map(drop).map_err(|said| PackageError::NoDependencies { said })?)
+    dpkg::install(watch, root, &mut apt)
 }
 
 /// The rows of `apt-cache madison`: `NAME | VERSION | URL SUITE/COMPONENT KIND`.
@@ -312,12 +311,34 @@ fn rows(listed: &str) -> impl Iterator<Item = [&str; 3]> {
     listed.lines().filter_map(|line| line.split('|').map(str::trim).collect::<Vec<_>>().try_into().ok())
 }
 
-/// Whether a version is in the release, and not only in its updates.
-fn is_of_release(listed: &str, version: &str, release: &archives::Release) -> bool {
-    rows(listed).any(|[_, found, archive]| {
-        let suite = archive.split_whitespace().nth(1).and_then(|place| place.split('/').next());
-        found == version && suite.is_some_and(|suite| release.is_named(suite))
-    })
+/// The suites that have a version, as the sources name them.
+fn suites_with<'l>(listed: &'l str, version: &str) -> Vec<&'l str> {
+    let archives = rows(listed).filter(|[_, found, _]| *found == version);
+    archives.filter_map(|[.., archive]| archive.split_whitespace().nth(1)?.split('/').next()).collect()
+}
+
+/// Prefers the suites against which a package of the suites `own` was built.
+///
+/// Each line of `indexes` has a suite as the sources name it, and the `Suite` and `Codename` of its release file.
+/// All pockets of an Ubuntu release have one codename, so only `Suite` tells them apart.
+fn pins(own: &[&str], indexes: &str, release: &archives::Release) -> String {
+    let indexes = indexes.lines().filter_map(|line| line.split(' ').collect::<Vec<_>>().try_into().ok());
+    let indexes: BTreeSet<[&str; 3]> =
+        indexes.filter(|[.., codename]: &[&str; 3]| *codename == release.codename).collect();
+    let is_security =
+        |name: &str| name.ends_with("-security") && indexes.iter().any(|[known, ..]| *known == name);
+    let is_of_release = own.iter().any(|name| release.is_named(name));
+    if !is_of_release && !own.iter().any(|name| is_security(name)) {
+        return String::new();
+    }
+    let used =
+        indexes.iter().filter(|[name, ..]| release.is_named(name) || !is_of_release && is_security(name));
+    let pin = |[_, suite, codename]: &[&str; 3]| {
+        // apt leaves the variable in place if the file lacks the field.
+        let suite = if suite.starts_with("$(") { String::new() } else { format!("a={suite},") };
+        format!("Package: *\nPin: release {suite}n={codename}\nPin-Priority: 1001\n")
+    };
+    used.map(pin).collect::<Vec<_>>().join("\n")
 }
 
 /// `apt-get` or `apt-cache` with the lists and the status of a root. Only [`install`] may change packages.
@@ -333,15 +354,40 @@ pub(super) fn command(program: &str, root: &Root) -> Command {
 mod tests {
     use super::*;
 
+    /// The pins for a source of which the first suite has version 1, and the second version 2.
+    fn pinned(version: &str, suites: [&str; 2], indexes: &str, release: &archives::Release) -> Vec<String> {
+        let [first, second] = suites;
+        let listed = format!(
+            "web | 2 | http://one {second}/main Sources\nweb | 1 | http://one {first}/main Sources\n"
+        );
+        let pins = pins(&suites_with(&listed, version), indexes, release);
+        pins.lines().filter_map(|line| line.strip_prefix("Pin: release ")).map(str::to_owned).collect()
+    }
+
     #[test]
-    fn versions_of_the_release_and_of_its_updates() {
-        let listed = "nginx | 1.22-9+deb12u12 | http://one/debian-security bookworm-security/main Sources\n\
-                      nginx | 1.22-9+deb12u9 | http://one/debian bookworm/main Sources\n";
+    fn only_a_package_of_the_release_gets_its_libraries() {
         let release =
             archives::Release::new("bookworm", "stable bookworm\nstable-security bookworm-security");
-        for listed in [listed, &listed.replace("bookworm", "stable")] {
-            assert!(is_of_release(listed, "1.22-9+deb12u9", &release));
-            assert!(!is_of_release(listed, "1.22-9+deb12u12", &release));
+        for name in ["bookworm", "stable"] {
+            let security = format!("{name}-security");
+            let indexes = format!("{name} stable bookworm\n{security} stable-security bookworm-security\n");
+            assert_eq!(pinned("1", [name, &security], &indexes, &release), ["a=stable,n=bookworm"]);
+            assert_eq!(pinned("2", [name, &security], &indexes, &release), [""; 0]);
         }
+        assert_eq!(
+            pinned("1", ["bookworm", "other"], "bookworm $(SUITE) bookworm", &release),
+            ["n=bookworm"]
+        );
+    }
+
+    #[test]
+    fn the_pockets_of_ubuntu_are_told_apart() {
+        let release = archives::Release::new("noble", "");
+        let indexes =
+            ["", "-backports", "-security", "-updates"].map(|end| format!("noble{end} noble{end} noble\n"));
+        let pinned = |version, pocket| pinned(version, ["noble", pocket], &indexes.concat(), &release);
+        assert_eq!(pinned("1", "noble-updates"), ["a=noble,n=noble"]);
+        assert_eq!(pinned("2", "noble-security"), ["a=noble,n=noble", "a=noble-security,n=noble"]);
+        assert_eq!(pinned("2", "noble-updates"), [""; 0]);
     }
 }

@@ -18,7 +18,7 @@ pub(super) fn codename() -> Option<String> {
 
 /// A release, and the other names that the system's sources have for it, such as `stable`.
 pub(super) struct Release {
-    codename: String,
+    pub(super) codename: String,
     aliases: Vec<String>,
 }
 

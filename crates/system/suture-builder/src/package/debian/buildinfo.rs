@@ -24,6 +24,7 @@ pub(super) struct BuildInfo {
     source: String,
     /// Version of the source.
     version: String,
+    pub(super) date: Option<jiff::Timestamp>,
     pub(super) build_path: Option<PathBuf>,
     /// Name and version of each package that was installed.
     pub(super) dependencies: Vec<(String, String)>,
@@ -110,6 +111,7 @@ impl BuildInfo {
         Ok(Self {
             source: source.to_owned(),
             version: version.to_owned(),
+            date: field("Build-Date").and_then(|date| jiff::fmt::rfc2822::parse(date).ok()).map(Into::into),
             build_path: field("Build-Path").map(path).transpose()?,
             dependencies: dependencies.map(dependency).collect::<Result<_, _>>()?,
             environment: field("Environment").unwrap_or_default().lines().filter_map(variable).collect(),
@@ -177,6 +179,7 @@ Binary-Only-Changes:
    * Rebuild.
  .
   -- Build Daemon <buildd@example.org>  Mon, 02 Jan 2023 03:04:05 +0000
+Build-Date: Mon, 02 Jan 2023 04:04:05 +0100
 Build-Path: /build/proxy-a1B2c3/proxy-1.0
 Installed-Build-Depends:
  g++ (= 4:12.2.0-3),
@@ -200,6 +203,7 @@ AAAA
         let wanted = BuildInfo {
             source: "proxy".into(),
             version: "1:1.0-2".into(),
+            date: "2023-01-02T03:04:05Z".parse().ok(),
             build_path: Some("/build/proxy-a1B2c3/proxy-1.0".into()),
             dependencies: vec![pair("g++", "4:12.2.0-3"), pair("libssl3", "3.0.9-1~deb12u1")],
             environment: vec![pair("SOURCE_DATE_EPOCH", "1672628645")],

@@ -1,5 +1,6 @@
 //! Runs dpkg and the install scripts of packages in a root, inside the installer's sandbox.
 
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -40,11 +41,12 @@ done'"#;
 /// Turns apt's arguments into those for the sandbox. `$packages` is the directory that the system sees as `/suture`.
 ///
 /// The descriptor for progress reports would be a channel from the scripts to apt, so the sandbox doesn't get it.
+/// apt 3 names the directory of its own copy of the status, in which dpkg would start an empty database.
 const ARGUMENTS: &str = r#"previous=
 for argument; do
   shift
   case $previous:$argument in
-    *:--status-fd | --status-fd:*) ;;
+    *:--status-fd | --status-fd:* | *:--admindir | --admindir:* | *:--admindir=*) ;;
     *:"$packages"/*) set -- "$@" "/suture${argument#"$packages"}" ;;
     *) set -- "$@" "$argument" ;;
   esac
@@ -69,9 +71,21 @@ fn command(root: &Root, script: &str) -> io::Result<Command> {
 /// Installs the fetched packages into an empty root.
 pub(super) fn bootstrap(watch: &Watch, root: &Root) -> Result<(), BuildError> {
     let mut command = command(root, UNPACK).map_err(BuildError::doing("preparing the sandbox"))?;
-    let installed = tool::attempt(watch, &mut command);
+    install(watch, root, &mut command)
+}
+
+/// Runs a command that installs packages. After a failure its output stays beside the root, which may be removed.
+pub(super) fn install(watch: &Watch, root: &Root, command: &mut Command) -> Result<(), BuildError> {
+    let output = tool::output(watch, command);
     root.check()?;
-    Ok(installed?.map(drop).map_err(|said| PackageError::NoDependencies { said })?)
+    let output = output?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let (text, log) = (tool::text(output), root.directory().with_added_extension("install.log"));
+    // The error shows the most important lines without it.
+    let log = fs::write(&log, &text).ok().map(|()| log);
+    Err(PackageError::NoDependencies { said: tool::cause(&text)?, log }.into())
 }
 
 /// Writes the program that apt runs in the place of dpkg, and returns its path.

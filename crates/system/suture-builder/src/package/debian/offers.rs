@@ -26,6 +26,7 @@ pub struct Offers {
 struct Offer {
     version: String,
     archive: String,
+    origin: String,
     priority: i32,
     is_of_distribution: bool,
     is_of_release: bool,
@@ -93,6 +94,7 @@ impl Offers {
                     archive: rest.to_owned(),
                     priority: priority.max(version.1),
                     is_of_distribution: is_of_distribution && pocket != Some("backports"),
+                    origin: field("o=").unwrap_or_default().to_owned(),
                     is_of_release: is_of_distribution && matches!(pocket, Some("" | "updates" | "security")),
                     is_security: pocket == Some("security"),
                 });
@@ -124,6 +126,12 @@ impl Offers {
             upgrade: (newest.version != version)
                 .then(|| Upgrade { version: newest.version.clone(), is_security }),
         })
+    }
+
+    /// Whether Debian itself has built a version, as far as the archives show.
+    pub(super) fn is_from_debian(&self, name: &str, version: &str) -> bool {
+        self.listing(name, version).is_some_and(|listing| listing.is_of_distribution)
+            && self.packages.get(name).into_iter().flatten().any(|offer| offer.origin == "Debian")
     }
 
     /// Whether a package may link code of other packages statically, so that a rebuild can carry their fixes.
