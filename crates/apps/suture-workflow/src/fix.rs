@@ -35,7 +35,7 @@ use crate::patches::Sources;
 use crate::patches::make::obstacle;
 pub use crate::patches::records::Reasons;
 use crate::patches::records::{self, Records};
-use crate::prerequisites::{MissingTools, unsupported_go};
+use crate::prerequisites::{MissingTools, unsupported_go, unusable_go};
 pub use crate::recipes::UsedRecipe;
 use crate::scan::report::{Report, Row};
 use crate::scan::{Data, Scanned, Scanner};
@@ -417,7 +417,9 @@ impl Request<'_> {
             finding.fates.extend(known.into_iter().filter(|(id, _)| tried.contains(id)));
         } else if !tried.is_empty() && kept.is_none() {
             finding.missing_tools = MissingTools::to_build(&finding.update, self.sources);
-            if let Some(why) = finding.missing_tools.obstacle() {
+            if let Some(why) =
+                finding.missing_tools.obstacle().or_else(|| unusable_go(&finding.update, running))
+            {
                 finding.fates.extend(tried.into_iter().map(|id| (id, FixStatus::Open(why.clone()))));
             }
         }

@@ -13,6 +13,7 @@
 
 pub mod check;
 pub mod connection;
+pub mod doctor;
 mod ecosystems;
 pub mod fix;
 pub mod leave;

@@ -1,9 +1,12 @@
-//! Finds out before a build what would make it fail: a missing program, or a version of Go that can't be patched.
+//! Finds out before a build what would make it fail: a missing program, or a version of Go that can't be used.
+
+pub(crate) mod go;
+pub(crate) mod install;
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::Path;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use suture_fleet_api::software::Ecosystem;
 use suture_host::diagnosis::untested_go;
 use suture_host::software::Running;
@@ -13,31 +16,38 @@ use crate::patches::Sources;
 use crate::patches::make::obstacle;
 
 /// A program that a build runs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tool {
     /// Its name.
     pub program: &'static str,
-    /// The Debian package that has it.
-    pub package: &'static str,
 }
 
-const BWRAP: Tool = Tool { program: "bwrap", package: "bubblewrap" };
-const CARGO: Tool = Tool { program: "cargo", package: "cargo" };
-const CC: Tool = Tool { program: "cc", package: "gcc" };
-const DPKG_SOURCE: Tool = Tool { program: "dpkg-source", package: "dpkg-dev" };
-const GIT: Tool = Tool { program: "git", package: "git" };
-const GO: Tool = Tool { program: "go", package: "golang-go" };
-const JAVAC: Tool = Tool { program: "javac", package: "default-jdk-headless" };
-const MVN: Tool = Tool { program: "mvn", package: "maven" };
+const BWRAP: Tool = Tool { program: "bwrap" };
+const CARGO: Tool = Tool { program: "cargo" };
+const CC: Tool = Tool { program: "cc" };
+const DPKG_SOURCE: Tool = Tool { program: "dpkg-source" };
+const GIT: Tool = Tool { program: "git" };
+const GO: Tool = Tool { program: "go" };
+const JAVAC: Tool = Tool { program: "javac" };
+const MVN: Tool = Tool { program: "mvn" };
 
 impl Tool {
     fn is_missing(self) -> bool {
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let java = std::env::var_os("JAVA_HOME")
-            .filter(|_| self == JAVAC)
-            .map(|home| PathBuf::from(home).join("bin"));
-        !std::env::split_paths(&path).chain(java).any(|directory| directory.join(self.program).is_file())
+        let java = std::env::var_os("JAVA_HOME").filter(|_| self == JAVAC);
+        !is_in_path(self.program) && java.is_none_or(|home| !Path::new(&home).join("bin/javac").is_file())
     }
+}
+
+/// With the package that has it on this distribution.
+impl Serialize for Tool {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map([("program", self.program), ("package", install::package(self.program))])
+    }
+}
+
+pub(crate) fn is_in_path(program: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
 }
 
 /// The tools that this machine lacks for some work.
@@ -114,17 +124,31 @@ impl MissingTools {
 }
 
 fn advice(tools: &BTreeSet<Tool>) -> String {
-    let (programs, packages): (Vec<_>, Vec<_>) =
-        tools.iter().map(|tool| (tool.program, tool.package)).unzip();
-    format!("PATH has no {}; run `sudo apt-get install {}`", programs.join(", "), packages.join(" "))
+    let programs: Vec<_> = tools.iter().map(|tool| tool.program).collect();
+    format!("PATH has no {}; {}", programs.join(", "), install::advice(&programs))
 }
 
-/// Why the toolchain of a Go program rules out a live patch.
-pub(crate) fn unsupported_go(target: &Target, running: &[Running]) -> Option<String> {
+/// The toolchain with which a Go program was built, such as `go1.24.4`.
+fn toolchain(target: &Target, running: &[Running]) -> Option<String> {
     let file =
         running.iter().flat_map(|running| &running.service.files).find(|file| file.build == target.build)?;
     let toolchain =
         file.components.iter().find(|part| part.ecosystem == Ecosystem::Go && part.name == "stdlib")?;
-    let version = format!("go{}", toolchain.version.trim_start_matches('v'));
-    untested_go(&version, target.name())
+    Some(format!("go{}", toolchain.version.trim_start_matches('v')))
+}
+
+/// Why the toolchain of a Go program rules out a live patch.
+pub(crate) fn unsupported_go(target: &Target, running: &[Running]) -> Option<String> {
+    untested_go(&toolchain(target, running)?, target.name())
+}
+
+/// Why the installed `go` can build none of the programs of an update.
+pub(crate) fn unusable_go(update: &Update, running: &[Running]) -> Option<String> {
+    let needed = |target: &Target| {
+        toolchain(target, running)
+            .filter(|_| target.steps.iter().all(|step| step.from.ecosystem == Ecosystem::Go))
+    };
+    let toolchains: Vec<_> = update.targets.iter().map(needed).collect::<Option<_>>()?;
+    let go = go::Go::installed().ok()?;
+    toolchains.iter().map(|wanted| go.obstacle(wanted, is_in_path)).collect::<Option<Vec<_>>>()?.pop()
 }

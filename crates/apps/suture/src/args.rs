@@ -202,7 +202,10 @@ pub(crate) struct PsArgs {
     pub(crate) place: case::CasesDirArgs,
 }
 
-/// Check whether a program or a process is ready for patches
+/// Check whether this machine, a program or a process is ready for patches
+///
+/// Without arguments, Suture checks the kernel, Yama, the sandboxes, Go and the free disk space, and
+/// prints the remedies. The exit code is 3 if a check fails.
 ///
 /// For a file, the output says what it lacks for making a delta, and which functions can't be
 /// replaced while it runs. The exit code is 3 if no delta can be made, so that the tests of a project
@@ -213,7 +216,6 @@ pub(crate) struct PsArgs {
 pub(crate) struct DoctorArgs {
     /// An executable, a shared library, or the id of a process
     #[arg(value_name = "FILE|PID", value_hint = ValueHint::FilePath, conflicts_with = "ProcessArgs")]
-    #[arg(required_unless_present_any = ["pid", "name", "unit", "jvm_agent"])]
     pub(crate) target: Option<PathBuf>,
 
     #[command(flatten)]

@@ -44,6 +44,8 @@ Environment:
                           without it, the key that its `log.toml` names
   SUTURE_PASSPHRASE_FILE  a file whose first line is the passphrase of private keys
   SUTURE_SANDBOX_PATHS    more directories that a sandboxed build may read, separated by colons
+  SUTURE_BUILDINFO_URL    a mirror of https://buildinfos.debian.net/buildinfo-pool
+  SUTURE_SNAPSHOT_URL     a mirror of https://snapshot.debian.org/archive
   SUTURE_SERVER           the URL of a fleet's server
   SUTURE_SERVER_CA        the file with the CA certificate of that fleet
   SUTURE_TOKEN            a token of `suture fleet token`, used if no key is given

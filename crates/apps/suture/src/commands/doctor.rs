@@ -1,4 +1,4 @@
-//! `suture doctor FILE|PID`.
+//! `suture doctor [FILE|PID]`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -7,6 +7,7 @@ use suture_host::diagnosis::{Diagnosis, examine};
 use suture_host::engine::jvm;
 use suture_host::{Failure, files, processes};
 use suture_text::page::{Look, Page, Tone, grouped, listed};
+use suture_workflow::doctor::{self, Status};
 
 use crate::args::DoctorArgs;
 use crate::console::{Console, Spinner};
@@ -19,6 +20,7 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
     }
     let named = match &args.target {
         Some(target) => target,
+        None if args.processes.selection().is_empty() => return machine(console),
         None => &PathBuf::from(processes::of_one_program(&args.processes.selection())?.to_string()),
     };
     let progress = Spinner::start("looking at each function");
@@ -30,6 +32,26 @@ pub(super) fn run(args: &DoctorArgs, console: &Console) -> Result<Exit, Failure>
         Some(process) if process.patchable == Some(false) => Exit::TargetRefused,
         _ => Exit::NotHot,
     })
+}
+
+fn machine(console: &Console) -> Result<Exit, Failure> {
+    let checkup = doctor::examine();
+    console.answer(&checkup, |look| {
+        let mut page = Page::new(*look);
+        for check in &checkup.checks {
+            let (tone, word) = match check.status {
+                Status::Ok => (Tone::Good, "ok     "),
+                Status::Warning => (Tone::Plain, "warning"),
+                Status::Failed => (Tone::Bad, "failed "),
+            };
+            page.prose(0, word, tone, &format!("{}: {}", check.name, check.found));
+            if let Some(remedy) = &check.remedy {
+                page.prose(word.len() + 1, "help:", Tone::Good, remedy);
+            }
+        }
+        page.finish()
+    })?;
+    Ok(if checkup.ready { Exit::Done } else { Exit::NotHot })
 }
 
 /// Suture knows its own agent among the options of a JVM by its name.

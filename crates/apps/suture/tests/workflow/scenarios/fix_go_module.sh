@@ -16,6 +16,11 @@ prints '/var/lib/suture/fix the patches'
 exits 3 without go bwrap -- suture fix goserver --yes
 prints 'sudo apt-get install bubblewrap golang-go'
 omits 'porting'
+# Debian 12's own Go can't fetch the toolchain of the program.
+printf '#!/bin/sh\necho %s\n' "'{\"GOVERSION\": \"go1.19.8\"}'" | install -D /dev/stdin old/go
+exits 3 env PATH="$WORK/old:$PATH" suture fix goserver --yes
+prints '`go` is go1.19.8, which fetches no other toolchain'
+omits 'porting'
 answers vulnerable
 
 rehearsal goserver "$(which goserver)" "$(which goserver)"
