@@ -33,6 +33,7 @@ macro_rules! scenarios {
 // One line for each script, in alphabetical order.
 scenarios! {
     agent_config_map
+    build_on_ubuntu
     fix_beside_a_user
     fix_debian_package
     fix_foreign_links
@@ -56,6 +57,7 @@ scenarios! {
     fix_jar_siblings
     fix_jar_unaided
     fix_jar_dependency
+    fix_moved_archive
     fix_one_daemon
     fix_outside_the_jar
     fix_overview
@@ -65,6 +67,7 @@ scenarios! {
     join_groups
     leave
     people
+    rehearse_elsewhere
     restart_go
     restart_jars
     restart_packages

@@ -26,7 +26,7 @@ END
 # Usage: c_daemon FILE ANSWER
 c_daemon() { c_source "$2" | cc -O2 -o "$1" -x c -; }
 
-# Usage: [FIELD='Build-Depends: a'] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
+# Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
 # The upstream source answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
 c_package() {
   local tree=$WORK/$1/cserver-1.0 patch
@@ -56,6 +56,7 @@ binary binary-arch:
 	dpkg-gencontrol
 	dpkg-deb --root-owner-group --build debian/tmp ..
 END
+  [ -z "${RULES:-}" ] || printf '\t%s\n' "$RULES" >> "$tree/debian/rules"
   (cd "$tree" && dpkg-source --build . && debian/rules binary) >> /var/log/c-package.log 2>&1
   rm -r "$tree"
 }
