@@ -1,5 +1,5 @@
 # The long checks. `make deep NAME=pause` makes `test-pause`, and the first one is the default.
-DEEP_CHECKS := test-slow test-share test-pause test-dashboard test-chain lint-chain real short-way recipes kernels try-install \
+DEEP_CHECKS := test-slow test-share test-pause test-dashboard test-chain lint-chain real short-way recipes kernels aarch64 try-install \
   try-service try-deploy properties differential histories rollouts model sim mutants fleet-kills soak fuzz fuzz-stable docs
 .PHONY: $(DEEP_CHECKS)
 
@@ -52,6 +52,9 @@ recipes: setup ## runs the probe of each shipped recipe on a vulnerable release,
 kernels: ## patches services on the oldest and the newest kernel of the Debian archives, and under their restrictions (some minutes)
 	$(CARGO) build --quiet --release --package suture
 	@scripts/kernels
+
+aarch64: setup ## scans, patches ZooKeeper and joins a fleet in an emulated aarch64 machine (needs root; a quarter of an hour, the first time)
+	@scripts/try-aarch64 $$(scripts/build suture)/suture
 
 try-install: setup ## makes the package and installs it in a system of its own, and the program with cargo (two minutes)
 	@scripts/package

@@ -25,7 +25,8 @@ agent:
   settings: ""
   # The text of scan.toml, which accepts findings.
   scan: ""
-  nodeSelector: {}
+  # With an image that is also for aarch64, set this label to null.
+  nodeSelector: { kubernetes.io/arch: amd64 }
   tolerations: [{ operator: Exists }]
   # The memory of patches is charged to the agent, so it has no limit.
   resources:

@@ -28,7 +28,9 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-env-changed=SUTURE_DYNAMIC");
     println!("cargo::rerun-if-env-changed=SUTURE_PIE");
     println!("cargo::rustc-check-cfg=cfg(linked_statically)");
-    argument("-Wl,--entry=suture_start");
+    if env::var("CARGO_CFG_TARGET_ARCH").is_ok_and(|cpu| cpu == "x86_64") {
+        argument("-Wl,--entry=suture_start");
+    }
     if env::var_os("SUTURE_DYNAMIC").is_some() {
         return Ok(());
     }

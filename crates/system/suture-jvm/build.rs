@@ -26,6 +26,7 @@ fn main() {
             .args(["--target", &variable("TARGET"), "--out-dir", &out, "-L", &out])
             .args(more.split(' '))
             .arg(source);
+        rustc.args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
         assert!(rustc.status().expect("rustc runs").success(), "{name} can't be compiled");
     };
     // The link below uses only bitcode, so no machine code is made here.

@@ -36,7 +36,7 @@ spec:
     spec:
       {{- include "pod" . | nindent 6 }}
       serviceAccountName: suture-agent
-      nodeSelector: {{ merge (dict "kubernetes.io/os" "linux" "kubernetes.io/arch" "amd64") .Values.agent.nodeSelector | toJson }}
+      nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") .Values.agent.nodeSelector | toJson }}
       tolerations: {{ toJson .Values.agent.tolerations }}
       securityContext: { runAsUser: 0 }
       hostPID: true

@@ -377,8 +377,9 @@ impl Request<'_> {
             .iter()
             .flat_map(|target| target.steps.iter().map(move |step| (target, step)))
         {
-            match unsupported_go(target, running).or(obstacle(target, step, self.sources)).or(grouped.clone())
-            {
+            let of_cpu = suture_host::processes::CPU_OBSTACLE.filter(|_| !target.is_jar()).map(str::to_owned);
+            let of_program = of_cpu.or_else(|| unsupported_go(target, running));
+            match of_program.or(obstacle(target, step, self.sources)).or(grouped.clone()) {
                 Some(why) => merge(&mut finding.fates, step.all(&FixStatus::Open(why))),
                 None => {
                     for id in &step.holes {

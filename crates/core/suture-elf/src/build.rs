@@ -348,7 +348,9 @@ fn header(data: &[u8]) -> Result<&Header, ElfError> {
     let machine = u16::from_le_bytes([ident[18], ident[19]]);
     if ident[4] != elf::ELFCLASS64.0 || ident[5] != elf::ELFDATA2LSB.0 || machine != elf::EM_X86_64.0 {
         let bits = if ident[4] == elf::ELFCLASS64.0 { 64 } else { 32 };
-        return Err(ElfError::WrongArchitecture(format!("machine {machine} with {bits} bits")));
+        let name =
+            if machine == elf::EM_AARCH64.0 { "aarch64".to_owned() } else { format!("machine {machine}") };
+        return Err(ElfError::WrongArchitecture(format!("{name} with {bits} bits")));
     }
     Ok(Header::parse(data)?)
 }

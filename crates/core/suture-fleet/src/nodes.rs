@@ -99,7 +99,9 @@ impl Machine {
     /// Why there is no report, and the remedy.
     pub(crate) fn silence(&self) -> (&'static str, &'static str) {
         match self.image() {
-            Some(_) => ("no agent reports the pod", "check the agent on its node, which must be x86-64"),
+            Some(_) => {
+                ("no agent reports the pod", "check the agent on its node, which must be x86-64 or aarch64")
+            }
             None => ("the node doesn't report", "start its agent, or run `suture fleet retire`"),
         }
     }

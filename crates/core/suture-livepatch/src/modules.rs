@@ -81,9 +81,6 @@ const AT_PHDR: u64 = 3;
 const AT_BASE: u64 = 7;
 const AT_ENTRY: u64 = 9;
 
-/// One past the highest address of a user process with four-level page tables; five-level ones are
-/// used only by programs that ask for such addresses.
-const USER_SPACE_END: u64 = 1 << 47;
 /// Length of the smallest page.
 const PAGE_LEN: u64 = 4096;
 /// Longest note segment that is searched for the build-id, in bytes.
@@ -199,7 +196,7 @@ fn bias(headers: &Headers, base: u64) -> Option<u64> {
 fn place(segment: &Segment, bias: u64) -> Option<Range> {
     let start = segment.address.wrapping_add(bias);
     let end = start.checked_add(segment.size)?;
-    (end <= USER_SPACE_END).then_some(Range { start, end })
+    (end <= crate::arch::ADDRESSES_END).then_some(Range { start, end })
 }
 
 fn is_executable_memory(maps: &[Mapping], address: u64) -> bool {

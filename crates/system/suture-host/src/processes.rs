@@ -3,7 +3,7 @@
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
-pub use suture_process::{ProcessEvent, ProcessEvents, StopSignals, watch_stop_signals};
+pub use suture_process::{CPU_OBSTACLE, ProcessEvent, ProcessEvents, StopSignals, watch_stop_signals};
 
 use crate::Failure;
 

@@ -15,16 +15,21 @@ unsafe extern "C" {
     safe fn abort() -> !;
 }
 
-/// System calls of x86-64.
-const READ: c_long = 0;
-const WRITE: c_long = 1;
-const OPEN: c_long = 2;
-const CLOSE: c_long = 3;
-const NANOSLEEP: c_long = 35;
-const CLOCK_GETTIME: c_long = 228;
-const DUP3: c_long = 292;
-const PIPE2: c_long = 293;
-const MEMFD_CREATE: c_long = 319;
+/// The number of a system call on x86-64, or on aarch64.
+const fn number(x86_64: c_long, aarch64: c_long) -> c_long {
+    if cfg!(target_arch = "x86_64") { x86_64 } else { aarch64 }
+}
+
+const READ: c_long = number(0, 63);
+const WRITE: c_long = number(1, 64);
+const OPENAT: c_long = number(257, 56);
+const CLOSE: c_long = number(3, 57);
+const NANOSLEEP: c_long = number(35, 101);
+const CLOCK_GETTIME: c_long = number(228, 113);
+const DUP3: c_long = number(292, 24);
+const PIPE2: c_long = number(293, 59);
+const MEMFD_CREATE: c_long = number(319, 279);
+const CURRENT_DIRECTORY: c_long = -100;
 const CLOSE_ON_EXEC: c_long = 0o2_000_000;
 const WRITE_NEW: c_long = 0o301;
 
@@ -57,7 +62,10 @@ core::arch::global_asm!(
     ".hidden rust_eh_personality, _Unwind_Resume",
     "rust_eh_personality:",
     "_Unwind_Resume:",
-    "ud2"
+    #[cfg(target_arch = "x86_64")]
+    "ud2",
+    #[cfg(target_arch = "aarch64")]
+    "udf 0",
 );
 
 struct File(c_long);
@@ -66,7 +74,7 @@ impl File {
     fn open(path: &str, flags: c_long) -> Option<Self> {
         let path = CString::new(path).ok()?;
         // SAFETY: the path ends with a zero.
-        let file = unsafe { syscall(OPEN, path.as_ptr(), flags | CLOSE_ON_EXEC, 0o600 as c_long) };
+        let file = unsafe { syscall(OPENAT, CURRENT_DIRECTORY, path.as_ptr(), flags | CLOSE_ON_EXEC, 0o600 as c_long) };
         (file >= 0).then(|| Self(file))
     }
 

@@ -186,7 +186,8 @@ impl Jvm {
             fs::read(thread.path().join("comm")).is_ok_and(|name| name.starts_with(b"Signal Dispatch"))
         });
         // Early releases of Java 8 give their threads no names. Their launcher has no handler of its own.
-        let is_old = self.maps.contains("/jli/libjli.so") && self.maps.contains("/amd64/");
+        let is_old = self.maps.contains("/jli/libjli.so")
+            && ["/amd64/", "/aarch64/"].iter().any(|cpu| self.maps.contains(cpu));
         if caught & QUIT != 0 && (has_thread || is_old) {
             Ok(())
         } else {

@@ -9,9 +9,8 @@ use std::time::Duration;
 
 pub use self::meter::Meter;
 
-/// Length of a user-visible clock tick (`USER_HZ` is 100 on every x86-64 machine).
+/// Length of a user-visible clock tick (`USER_HZ` is 100 on x86-64 and aarch64).
 const TICK_MS: u64 = 10;
-const PAGE_BYTES: u64 = 4096;
 
 /// Fields of the `stat` file of a process or a thread.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -157,5 +156,10 @@ pub fn cpu_time(pid: i32) -> Option<Duration> {
 
 /// Memory of a process that is not swapped out, in bytes; `None` if it is gone.
 pub fn memory_in_use(pid: i32) -> Option<u64> {
-    Some(Stat::of(pid).ok()?.resident_pages.saturating_mul(PAGE_BYTES))
+    Some(Stat::of(pid).ok()?.resident_pages.saturating_mul(page_bytes()))
+}
+
+/// The length of a page. Kernels for aarch64 have one of 4, 16 or 64 KiB.
+pub fn page_bytes() -> u64 {
+    nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE).ok().flatten().map_or(4096, i64::unsigned_abs)
 }

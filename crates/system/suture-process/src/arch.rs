@@ -1,7 +1,5 @@
-//! What differs between CPUs. Suture patches only processes of its own CPU.
+//! The machine code that runs in a target process. Only x86-64 has any.
 
-#[cfg(target_arch = "x86_64")]
 mod x86_64;
 
-#[cfg(target_arch = "x86_64")]
 pub(crate) use x86_64::stubs;

@@ -8,12 +8,10 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use nix::sys::ptrace;
-use nix::unistd::Pid;
 use suture_livepatch::maps;
 
-use crate::proc;
 use crate::sys::descendants::{self, Stop};
+use crate::{proc, sys};
 
 const INT3: u8 = 0xcc;
 
@@ -49,6 +47,7 @@ impl Coverage {
 
     /// Traces a process that has yet to start the program, until it and its descendants have ended.
     pub fn follow(&self, pid: i32, attached: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        suture_livepatch::arch::OBSTACLE.map_or(Ok(()), |why| Err(io::Error::other(why)))?;
         descendants::seize(pid)?;
         attached()?;
         let mut has_all_modules = HashMap::new();
@@ -112,16 +111,16 @@ fn memory(thread: i32) -> Option<File> {
 }
 
 fn maps_code(thread: i32) -> bool {
-    ptrace::getregs(Pid::from_raw(thread))
+    sys::registers(thread)
         .is_ok_and(|call| call.orig_rax == libc::SYS_mmap as u64 && call.rdx & libc::PROT_EXEC as u64 != 0)
 }
 
 /// Removes the breakpoint at which a thread has stopped, if there is one.
 fn hit(state: &mut State, thread: i32) -> Option<()> {
-    let mut registers = ptrace::getregs(Pid::from_raw(thread)).ok()?;
+    let mut registers = sys::registers(thread).ok()?;
     registers.rip = registers.rip.wrapping_sub(1);
     let (index, byte) = *state.breakpoints.get(&registers.rip)?;
     state.reached.insert(index);
     memory(thread)?.write_all_at(&[byte], registers.rip).ok()?;
-    ptrace::setregs(Pid::from_raw(thread), registers).ok()
+    sys::set_registers(thread, &registers).ok()
 }

@@ -108,6 +108,7 @@ pub use go::Remaining;
 pub use operation::operate;
 pub use patchability::Patchability;
 pub use request::{Patch, Request};
+pub use suture_livepatch::arch::OBSTACLE as CPU_OBSTACLE;
 pub use sys::{
     Readiness, StopSignals, calls_made, leave_out_name_services, use_idle_priority, use_normal_priority,
     use_realtime_priority, user_name,

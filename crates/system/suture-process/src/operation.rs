@@ -41,6 +41,9 @@ pub fn operate(
     pid: i32,
     requests: &[Request<'_>],
 ) -> Result<Vec<Outcome>, (usize, Outcome)> {
+    if let Some(why) = suture_livepatch::arch::OBSTACLE {
+        return Err((0, refused(Refusal::Unsupported(why.to_owned()))));
+    }
     let _idle = IdlePriority::begin();
     let _running = sys::NoSuspension::begin();
     sys::ignore_sigxfsz();

@@ -50,6 +50,9 @@ impl TargetProcess {
         if let Some(refusal) = self.unsupported_runtime() {
             return Some(refusal);
         }
+        if let Some(why) = suture_livepatch::arch::OBSTACLE {
+            return Some(Refusal::Unsupported(why.to_owned()));
+        }
         if let Some(error) = self.unreadable.first() {
             return Some(error.clone().into());
         }

@@ -10,8 +10,12 @@
 mod breakpoints;
 mod call_state;
 mod context_switches;
+#[cfg_attr(target_arch = "x86_64", path = "sys/x86_64.rs")]
+#[cfg_attr(target_arch = "aarch64", path = "sys/aarch64.rs")]
+mod cpu;
 mod cpu_stoppers;
 pub(crate) mod descendants;
+#[cfg(target_arch = "x86_64")]
 mod entry;
 mod events;
 mod job_control;
@@ -28,14 +32,13 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use suture_livepatch::arch::registers::Registers;
-
 pub use breakpoints::Readiness;
 pub(crate) use breakpoints::{Breakpoint, harmless_signal};
 pub(crate) use call_state::{
     dispatch, has_filters, is_32_bit_call, seccomp_filter, set_dispatch, time_until,
 };
 pub(crate) use context_switches::{ContextSwitches, Event, SwitchedOut};
+pub(crate) use cpu::{registers, set_registers};
 pub(crate) use cpu_stoppers::CpuStoppers;
 pub(crate) use job_control::NoSuspension;
 pub use name_services::{leave_out_name_services, user_name};
@@ -185,20 +188,6 @@ pub(crate) fn event_message(tid: i32) -> io::Result<i32> {
     let mut message: libc::c_ulong = 0;
     ptrace_value(libc::PTRACE_GETEVENTMSG, tid, 0, &raw mut message)?;
     Ok(message as i32)
-}
-
-/// Registers of a stopped thread.
-pub(crate) fn registers(tid: i32) -> io::Result<Registers> {
-    // SAFETY: a structure of integers; all zeros are a value of it.
-    let mut raw: libc::user_regs_struct = unsafe { std::mem::zeroed() };
-    ptrace_value(libc::PTRACE_GETREGS, tid, 0, &raw mut raw)?;
-    Ok(from_raw(&raw))
-}
-
-/// Sets all registers of a stopped thread at once.
-pub(crate) fn set_registers(tid: i32, registers: &Registers) -> io::Result<()> {
-    let mut raw = to_raw(registers);
-    ptrace_value(libc::PTRACE_SETREGS, tid, 0, &raw mut raw)
 }
 
 const NT_X86_XSTATE: usize = 0x202;
@@ -356,68 +345,4 @@ pub(crate) fn thread_id() -> i32 {
 pub(crate) fn effective_uid() -> u32 {
     // SAFETY: takes nothing, can't fail.
     unsafe { libc::geteuid() }
-}
-
-fn from_raw(raw: &libc::user_regs_struct) -> Registers {
-    Registers {
-        r15: raw.r15,
-        r14: raw.r14,
-        r13: raw.r13,
-        r12: raw.r12,
-        rbp: raw.rbp,
-        rbx: raw.rbx,
-        r11: raw.r11,
-        r10: raw.r10,
-        r9: raw.r9,
-        r8: raw.r8,
-        rax: raw.rax,
-        rcx: raw.rcx,
-        rdx: raw.rdx,
-        rsi: raw.rsi,
-        rdi: raw.rdi,
-        orig_rax: raw.orig_rax,
-        rip: raw.rip,
-        cs: raw.cs,
-        eflags: raw.eflags,
-        rsp: raw.rsp,
-        ss: raw.ss,
-        fs_base: raw.fs_base,
-        gs_base: raw.gs_base,
-        ds: raw.ds,
-        es: raw.es,
-        fs: raw.fs,
-        gs: raw.gs,
-    }
-}
-
-fn to_raw(registers: &Registers) -> libc::user_regs_struct {
-    libc::user_regs_struct {
-        r15: registers.r15,
-        r14: registers.r14,
-        r13: registers.r13,
-        r12: registers.r12,
-        rbp: registers.rbp,
-        rbx: registers.rbx,
-        r11: registers.r11,
-        r10: registers.r10,
-        r9: registers.r9,
-        r8: registers.r8,
-        rax: registers.rax,
-        rcx: registers.rcx,
-        rdx: registers.rdx,
-        rsi: registers.rsi,
-        rdi: registers.rdi,
-        orig_rax: registers.orig_rax,
-        rip: registers.rip,
-        cs: registers.cs,
-        eflags: registers.eflags,
-        rsp: registers.rsp,
-        ss: registers.ss,
-        fs_base: registers.fs_base,
-        gs_base: registers.gs_base,
-        ds: registers.ds,
-        es: registers.es,
-        fs: registers.fs,
-        gs: registers.gs,
-    }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use suture_fleet_api::scan::ScanVerdict;
+use suture_fleet_api::software::Ecosystem;
 use suture_host::audit::act::INTERRUPTED;
 use suture_host::engine::update::units;
 use suture_host::software::{self, Running};
@@ -84,7 +85,11 @@ impl Request<'_> {
                 .patched
                 .iter()
                 .filter(|(build, _)| service.files.iter().any(|file| file.build == *build));
-            for ecosystem in ECOSYSTEMS {
+            // A program is rebuilt only if its twin can be proven.
+            let is_rebuilt = |own: &Ecosystem| matches!(own, Ecosystem::Go | Ecosystem::Cargo);
+            for ecosystem in
+                ECOSYSTEMS.into_iter().filter(|own| processes::CPU_OBSTACLE.is_none() || !is_rebuilt(own))
+            {
                 let rows = survey.report.verdicts.iter().filter(|row| {
                     row.verdict == ScanVerdict::Open
                         && row.component.ecosystem == ecosystem

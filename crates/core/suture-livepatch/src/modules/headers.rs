@@ -11,7 +11,6 @@ const PROGRAM_HEADER_LEN: usize = 56;
 
 /// `\x7fELF`, 64-bit, little-endian, version 1.
 const IDENTIFICATION: [u8; 7] = *b"\x7fELF\x02\x01\x01";
-const MACHINE_X86_64: u16 = 62;
 
 pub(super) const ET_EXEC: u16 = 2;
 pub(super) const ET_DYN: u16 = 3;
@@ -48,8 +47,8 @@ pub(super) struct Segment {
     pub(super) align: u64,
 }
 
-/// Reads the headers of the module whose first byte is at `base`; `None` if there is no x86-64
-/// program or library.
+/// Reads the headers of the module whose first byte is at `base`; `None` if there is no
+/// program or library for this CPU.
 pub(super) fn read(memory: &dyn Memory, base: u64) -> Option<Headers> {
     let mut header = [0; HEADER_LEN];
     memory.read(base, &mut header).ok()?;
@@ -57,7 +56,7 @@ pub(super) fn read(memory: &dyn Memory, base: u64) -> Option<Headers> {
     let count = half(&header, 56)?;
     let fits = header.starts_with(&IDENTIFICATION)
         && matches!(kind, ET_EXEC | ET_DYN)
-        && half(&header, 18)? == MACHINE_X86_64
+        && half(&header, 18)? == crate::arch::MACHINE
         && usize::from(half(&header, 54)?) == PROGRAM_HEADER_LEN
         && (1..=PROGRAM_HEADER_COUNT_MAX).contains(&count);
     if !fits {

@@ -11,6 +11,8 @@ use thiserror::Error;
 pub enum GoError {
     #[error("the running program doesn't record how it was built, as one from Go's modules does")]
     NoRecord,
+    #[error("the running program is for {0}, and Suture rebuilds only programs for x86-64")]
+    OtherCpu(String),
     #[error("the running program records a value of {name} that could start another program")]
     DoubtfulSetting { name: String, command: String },
     #[error("the running program has taken {} from a directory, so Go can't fetch it", module.escape_debug())]
@@ -55,6 +57,7 @@ impl GoError {
     pub(super) fn help(&self) -> String {
         match self {
             Self::NoRecord => "give --source, --run and --artifact; for a package of the distribution, use --pid or --installed".to_owned(),
+            Self::OtherCpu(_) => "deploy a fixed build".to_owned(),
             Self::DoubtfulSetting { command, .. } => format!("check this command, and give it with --run: {command}"),
             Self::FromDirectory { revision, .. } => {
                 let at = revision.as_ref().map(|own| format!(" at the revision {}", own.escape_debug()));

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use suture_elf::Build;
 use suture_elf::runtime::{GoBuildInfo, GoModuleVersion};
+use suture_elf::{Build, ElfError};
 use suture_go::FunctionTable;
 
 use super::findings::{Findings, Key};
@@ -49,7 +49,10 @@ pub struct Recipe<'d> {
 impl<'d> Recipe<'d> {
     /// Reads the record of a program.
     pub fn of(program: &'d [u8]) -> Result<Self, BuildError> {
-        let build = Build::parse(program).map_err(|_| GoError::NoRecord)?;
+        let build = Build::parse(program).map_err(|error| match error {
+            ElfError::WrongArchitecture(cpu) => GoError::OtherCpu(cpu),
+            _ => GoError::NoRecord,
+        })?;
         let has = |names: &[&str]| names.iter().any(|name| build.section(name).is_some());
         let stripping = match (has(&[".symtab"]), has(&[".debug_info", ".zdebug_info"])) {
             (false, _) => Some("-s -w"),

@@ -8,8 +8,8 @@ use suture_fleet_api::software::{Linked, LinkedNames};
 use super::super::elf::Elf;
 use super::word;
 
-/// How `runtime.pcHeader` begins on x86-64, after the byte that tells its version.
-const MAGIC: &[u8] = b"\xff\xff\xff\0\0\x01\x08";
+/// How `runtime.pcHeader` begins on x86-64 and on aarch64, after the byte that tells its version.
+const MAGICS: [&[u8]; 2] = [b"\xff\xff\xff\0\0\x01\x08", b"\xff\xff\xff\0\0\x04\x08"];
 const HEADER_LEN: u64 = 72;
 /// A program with more names, or with a longer one, is not analysed. A method has two, and Vault about a million.
 const NAMES_MAX: usize = 4_000_000;
@@ -64,7 +64,7 @@ fn tables(elf: &Elf<'_>) -> Option<[String; 2]> {
     }
     // An external linker merges the table of position-independent code into another section.
     let (section, mut starts) = (elf.offset(MERGED)?, Vec::new());
-    elf.search(MERGED, &[MAGIC], |found| {
+    elf.search(MERGED, &MAGICS, |found| {
         starts.extend((section + found.offset).checked_sub(1).filter(|_| starts.len() < 2));
     })?;
     let [start] = starts[..] else { return None };
@@ -72,7 +72,9 @@ fn tables(elf: &Elf<'_>) -> Option<[String; 2]> {
 }
 
 fn tables_at(elf: &Elf<'_>, start: u64) -> Option<[String; 2]> {
-    let header = elf.read(start, HEADER_LEN).filter(|header| header[1..].starts_with(MAGIC))?;
+    let header = elf
+        .read(start, HEADER_LEN)
+        .filter(|header| MAGICS.iter().any(|magic| header[1..].starts_with(magic)))?;
     let first = match header[0] {
         // Go 1.16, and Go 1.18 or 1.20 and later.
         0xfa => 3,
@@ -176,7 +178,7 @@ mod tests {
         let words = [1, 1, 0, 72, end, end, end + files.len(), 0].map(usize::to_le_bytes);
         let file = file(&[(
             section,
-            &[b"\xf1", MAGIC, words.as_flattened(), functions.as_bytes(), files.as_bytes()].concat(),
+            &[b"\xf1", MAGICS[0], words.as_flattened(), functions.as_bytes(), files.as_bytes()].concat(),
         )]);
         let modules = "path\tx.org/app/cmd\ndep\tx.org/a\tv1.0.0\n=>\tx.org/fork\tv1.0.0\n";
         linked(&Elf::parse(&file, file.len() as u64)?, &GoBuildInfo { version: "go1.22", modules })

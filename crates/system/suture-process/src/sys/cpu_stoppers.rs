@@ -9,13 +9,12 @@
 //! They exit when the patcher is gone, on request, or on a timeout. The timeout prevents a deadlock
 //! if the patcher waits for a task that needs a CPU.
 
-use std::arch::asm;
-use std::arch::x86_64::_rdtsc;
 use std::io;
 use std::ptr;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use super::cpu::{bare_call, ticks};
 use super::sched::{none, set_attributes};
 use super::{call, check};
 
@@ -382,12 +381,6 @@ impl Shared {
     }
 }
 
-/// Reads the TSC. Never 0.
-fn ticks() -> u64 {
-    // SAFETY: reads a counter that every x86-64 CPU has.
-    unsafe { _rdtsc() }.max(1)
-}
-
 /// Sets the scheduling policy of the calling process.
 fn schedule(policy: i32, priority: i32) -> bool {
     let parameters = libc::sched_param { sched_priority: priority };
@@ -396,29 +389,6 @@ fn schedule(policy: i32, priority: i32) -> bool {
 
 fn realtime() -> libc::sched_attr {
     libc::sched_attr { sched_policy: libc::SCHED_FIFO as u32, sched_priority: PRIORITY as u32, ..none() }
-}
-
-/// A system call that leaves `errno` alone: the result, or the negative error. The caller passes
-/// what the call takes.
-fn bare_call(number: i64, arguments: [usize; 4]) -> isize {
-    let result: isize;
-    // SAFETY: the calls made through here change scheduling, wake a futex of ours, read a number or
-    // close the child's copies of descriptors. The kernel reads only live values. The registers are
-    // those that the kernel's convention uses and destroys.
-    unsafe {
-        asm!(
-            "syscall",
-            inlateout("rax") number as isize => result,
-            in("rdi") arguments[0],
-            in("rsi") arguments[1],
-            in("rdx") arguments[2],
-            in("r10") arguments[3],
-            lateout("rcx") _,
-            lateout("r11") _,
-            options(nostack),
-        );
-    }
-    result
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::check;
-use super::entry::as_started;
+use super::cpu::as_started;
 use super::sched::{attributes, none, set_attributes};
 
 /// The shortest time slice that the kernel grants, in nanoseconds (`__setparam_fair` in

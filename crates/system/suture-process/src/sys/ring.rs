@@ -7,6 +7,7 @@ use std::ptr::{self, NonNull};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(super) const RECORD_SAMPLE: u32 = 9;
+/// The smallest page.
 pub(super) const PAGE_LEN: usize = 4096;
 /// Length of the record header: type, flags and size.
 const HEADER_LEN: usize = 8;
@@ -20,17 +21,21 @@ const TAIL_OFFSET: usize = 1032;
 #[derive(Debug)]
 pub(super) struct Ring {
     memory: NonNull<u8>,
+    /// The records begin after one page.
+    page_len: usize,
     data_len: usize,
 }
 
 impl Ring {
     /// Maps `data_len` bytes for records. The kernel takes only a power of two of pages.
     pub(super) fn map(event: &OwnedFd, data_len: usize) -> io::Result<Self> {
+        let page_len = suture_os::process::page_bytes() as usize;
+        let data_len = data_len.max(page_len);
         // SAFETY: a new mapping wherever there is room.
         let memory = unsafe {
             libc::mmap(
                 ptr::null_mut(),
-                PAGE_LEN + data_len,
+                page_len + data_len,
                 libc::PROT_READ | libc::PROT_WRITE,
                 libc::MAP_SHARED,
                 event.as_raw_fd(),
@@ -41,7 +46,7 @@ impl Ring {
             return Err(io::Error::last_os_error());
         }
         let memory = NonNull::new(memory.cast()).ok_or_else(io::Error::last_os_error)?;
-        Ok(Self { memory, data_len })
+        Ok(Self { memory, page_len, data_len })
     }
 
     /// The head or tail offset, shared with the kernel. Both only increase.
@@ -85,7 +90,8 @@ impl Ring {
         for (offset, byte) in (at as usize..).zip(into) {
             // SAFETY: within the data of the mapping, whose length is a power of two; the kernel
             // writes nothing between tail and head.
-            *byte = unsafe { self.memory.as_ptr().add(PAGE_LEN + (offset & (self.data_len - 1))).read() };
+            *byte =
+                unsafe { self.memory.as_ptr().add(self.page_len + (offset & (self.data_len - 1))).read() };
         }
     }
 }
@@ -93,7 +99,7 @@ impl Ring {
 impl Drop for Ring {
     fn drop(&mut self) {
         // SAFETY: the mapping is ours, and nothing refers to it any more.
-        unsafe { libc::munmap(self.memory.as_ptr().cast(), PAGE_LEN + self.data_len) };
+        unsafe { libc::munmap(self.memory.as_ptr().cast(), self.page_len + self.data_len) };
     }
 }
 
