@@ -50,8 +50,8 @@ bench: $(call selected,$(BENCHES)) ## the figures that the manual quotes; NAME=f
 
 lint: style lint-scripts lint-dependencies ## format, lints, tidiness, scripts, dependencies
 
-package: ## a Debian package, a tarball, the command reference and their checksums, in target/package
-	@scripts/setup --only /usr/share/build-essential/list:build-essential dh:debhelper git:git
+package: ## a Debian package, an RPM, a tarball, the command reference and their checksums, in target/package
+	@scripts/setup --only /usr/share/build-essential/list:build-essential dh:debhelper git:git rpmbuild:rpm
 	@PROFILE=release scripts/package
 
 setup: ## installs what builds and tests need, or says what to install

@@ -1,4 +1,4 @@
-# Builds the packages of a tag vX.Y.Z, and publishes them as a release. CONTRIBUTING.md has the steps.
+# Builds the packages of a tag vX.Y.Z, and publishes them as a release and as two images. CONTRIBUTING.md has the steps.
 name: Release
 
 on:
@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Debian 12, on which the packages are tested, with the `rust-version` of Cargo.toml.
     container: rust:1.95-bookworm
-    timeout-minutes: 120
+    timeout-minutes: 180
     permissions:
       contents: read
     steps:
@@ -29,6 +29,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           cargo fetch --locked
+          scripts/cross fetch --locked
           make package
       - uses: actions/upload-artifact@v7
         with:
@@ -53,3 +54,29 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "Suture ${GITHUB_REF_NAME#v}" --notes-file notes.md package/*
+
+  images:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+      - name: Build and push the images
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          version=${GITHUB_REF_NAME#v} owner=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}
+          build() { buildah build --file deploy/Containerfile --build-arg "VERSION=$version" "$@" package; }
+          build --manifest suture --platform linux/amd64
+          build --manifest suture --platform linux/arm64 --build-arg CPU=aarch64
+          build --manifest suture-builder --target builder
+          buildah login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<< "$TOKEN"
+          for image in suture suture-builder; do buildah manifest push --all "$image" "docker://$owner/$image:$version"; done
