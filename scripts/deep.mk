@@ -1,5 +1,5 @@
 # The long checks. `make deep NAME=pause` makes `test-pause`, and the first one is the default.
-DEEP_CHECKS := test-slow test-share test-pause test-dashboard test-chain lint-chain real short-way recipes kernels apparmor debian-13 try-install \
+DEEP_CHECKS := test-slow test-share test-pause test-dashboard test-chain lint-chain real short-way recipes kernels apparmor debian-13 aarch64 try-install \
   try-service try-deploy properties differential histories rollouts model sim mutants fleet-kills soak fuzz fuzz-stable docs
 .PHONY: $(DEEP_CHECKS)
 
@@ -58,6 +58,9 @@ apparmor: setup ## builds and rehearses in an emulated machine with AppArmor's p
 
 debian-13: setup ## runs fix on dropbear in a Debian 13 system (needs root; some minutes)
 	@SUTURE=$$(scripts/build suture)/suture scripts/debian-13
+
+aarch64: setup ## scans, patches ZooKeeper and joins a fleet in an emulated aarch64 machine (needs root; a quarter of an hour, the first time)
+	@scripts/try-aarch64 $$(scripts/build suture)/suture
 
 try-install: setup ## makes the package and installs it in a system of its own, and the program with cargo (two minutes)
 	@scripts/package

@@ -16,19 +16,22 @@ pub const ENTRY_COMMAND: &str = "sandbox-entry";
 /// The shell stays process 1. When it has ended, so has every process that could still change the output.
 const INIT: [&str; 5] = ["--as-pid-1", "/bin/sh", "-c", r#""$@"; exit"#, "sh"];
 
-/// A seccomp program for x86-64 and i386. No namespace hides the kernel's keyrings, so their calls get `ENOSYS`.
+/// The audit architecture of 32-bit calls, its number of `add_key`, and that of 64-bit calls. `keyctl` is two further.
+const KEYRING_CALLS: [u32; 3] =
+    if cfg!(target_arch = "x86_64") { [0x4000_0003, 286, 248] } else { [0x4000_0028, 309, 217] };
+/// A seccomp program. No namespace hides the kernel's keyrings, so their calls get `ENOSYS`.
 pub(super) const NO_KEYRINGS: [(u8, u8, u8, u32); 11] = [
-    (0x20, 0, 0, 4),           // load the architecture
-    (0x15, 0, 3, 0x4000_0003), // if i386:
-    (0x20, 0, 0, 0),           //   load the number
-    (0x35, 0, 6, 286),         //   allow those below add_key
-    (0x25, 5, 4, 288),         //   allow those above keyctl
-    (0x20, 0, 0, 0),           // load the number
-    (0x54, 0, 0, 0x3fff_ffff), // clear the bit of x32
-    (0x35, 0, 2, 248),         // allow those below add_key
-    (0x25, 1, 0, 250),         // allow those above keyctl
-    (0x06, 0, 0, 0x0005_0026), // deny
-    (0x06, 0, 0, 0x7fff_0000), // allow
+    (0x20, 0, 0, 4),                    // load the architecture
+    (0x15, 0, 3, KEYRING_CALLS[0]),     // if it has 32 bits:
+    (0x20, 0, 0, 0),                    //   load the number
+    (0x35, 0, 6, KEYRING_CALLS[1]),     //   allow those below add_key
+    (0x25, 5, 4, KEYRING_CALLS[1] + 2), //   allow those above keyctl
+    (0x20, 0, 0, 0),                    // load the number
+    (0x54, 0, 0, 0x3fff_ffff),          // clear the bit of x32
+    (0x35, 0, 2, KEYRING_CALLS[2]),     // allow those below add_key
+    (0x25, 1, 0, KEYRING_CALLS[2] + 2), // allow those above keyctl
+    (0x06, 0, 0, 0x0005_0026),          // deny
+    (0x06, 0, 0, 0x7fff_0000),          // allow
 ];
 /// The descriptor from which bubblewrap reads that program.
 pub(super) const FILTER: i32 = 3;

@@ -63,6 +63,6 @@ exits 0 env GOPROXY=off suture doctor --json
 check go warning GOSUMDB
 check cache-disk warning --cache
 rm /etc/os-release /usr/bin/bwrap
-printf '%s\n' 'ID="almalinux"' 'ID_LIKE="rhel centos fedora"' > /etc/os-release
+printf '%s\n' 'ID="almalinux"' 'VERSION_ID="9.6"' > /etc/os-release
 exits 3 suture doctor
 prints 'sudo dnf install bubblewrap'
