@@ -202,7 +202,7 @@ proptest! {
         let memory = memory(vec![(0x7000_0000, page)]);
         for module in find(&loaded_at(0x7000_0000), &memory, &auxv(&[(AT_PHDR, 0x7000_0040)])) {
             prop_assert_eq!(module.base, 0x7000_0000);
-            prop_assert!(module.range.start < module.range.end && module.range.end <= USER_SPACE_END);
+            prop_assert!(module.range.start < module.range.end && module.range.end <= crate::arch::ADDRESSES_END);
         }
     }
 }
