@@ -44,8 +44,33 @@ impl Updates {
             .into_iter()
             .map(|((subject, _), update)| described(Update { subject, ..update }, advisories))
             .collect();
+        note_shared(&mut all);
         all.sort_by_key(|update| update.targets.iter().all(|target| target.path.contains(".so")));
         all
+    }
+}
+
+/// Tells the fix of each jar which other artifacts of its release have the same vulnerability.
+fn note_shared(all: &mut [Update]) {
+    let release = |step: &Step| {
+        let (group, artifact) =
+            step.from.name.split_once(':').filter(|_| step.from.ecosystem == Ecosystem::Maven)?;
+        Some(([group, &step.from.version].map(str::to_owned), artifact.to_owned()))
+    };
+    let mut artifacts = BTreeMap::<_, BTreeSet<_>>::new();
+    for (step, (release, artifact)) in
+        all.iter().flat_map(Update::steps).filter_map(|step| Some((step, release(step)?)))
+    {
+        for id in &step.holes {
+            artifacts.entry((release.clone(), id.clone())).or_default().insert(artifact.clone());
+        }
+    }
+    for step in all.iter_mut().flat_map(|update| &mut update.targets).flat_map(|target| &mut target.steps) {
+        let Some((release, own)) = release(step) else { continue };
+        for (id, fix) in &mut step.fixes {
+            let others = artifacts.get(&(release.clone(), id.clone())).into_iter().flatten();
+            fix.also_in = others.filter(|other| **other != own).cloned().collect();
+        }
     }
 }
 

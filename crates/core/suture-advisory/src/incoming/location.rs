@@ -43,6 +43,9 @@ pub struct FixLocation {
     /// The words by which its advisories describe a jar's vulnerability. Some may be the names of classes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub words: BTreeSet<String>,
+    /// The other artifacts that have this vulnerability too. They get their own patches, so this one leaves them alone.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub also_in: BTreeSet<String>,
     /// The recipe for the running version. It takes the place of all other sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<Recipe>,

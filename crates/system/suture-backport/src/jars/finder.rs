@@ -67,7 +67,8 @@ impl Finder {
     ) -> Result<(Fix, Vec<Changes>), BuildError> {
         let alone = self.find_in(location, sources, on_step)?;
         let names = siblings(&alone.0, sources.artifact());
-        let joined = (!names.is_empty()).then(|| tolerated(sources.with_siblings(&names))).transpose()?;
+        let is_free = !names.is_empty() && names.is_disjoint(&location.also_in);
+        let joined = is_free.then(|| tolerated(sources.with_siblings(&names))).transpose()?;
         let Some(Ok(mut joined)) = joined else { return Ok(alone) };
         joined.prefetch(location.release.iter())?;
         let own = (take(&mut self.published), take(&mut self.releases));

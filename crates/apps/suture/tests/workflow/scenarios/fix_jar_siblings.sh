@@ -35,3 +35,10 @@ states patched
 answers 'new new'
 exits 0 suture fix --undo
 answers 'old old'
+
+# If the advisory names both jars, each gets its own patch.
+edited=$(jq '.affected += [.affected[0] | .package.name = "org.example:words"]' "$ADVISORIES/CVE-2099-0001.json")
+echo "$edited" > "$ADVISORIES/CVE-2099-0001.json"
+exits 0 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s --json
+json '[.updates[].fates[].state] == ["live", "live"]'
+answers 'new new'
