@@ -53,9 +53,9 @@ propose_and_approve() {
 
   read -ra options <<< "${OPTIONS:-}"
   echo "\$ suture propose $daemon"
-  # Some fixes need a restart, which the exit code says.
+  # The exit code says that some fixes need a restart, or that some files are not identified.
   suture propose "$daemon" --json --risk 'Clients that send malformed input are disconnected.' "${options[@]}" > proposal.json ||
-    [ $? = 3 ] || fail "nothing was proposed: $(< proposal.json)"
+    [[ $? == [13] ]] || fail "nothing was proposed: $(< proposal.json)"
   refusal=$(jq --raw-output '.proposals[0].progress.failed? // empty' proposal.json)
   [ -z "$refusal" ] || fail "the live patch was refused: $refusal"
   rollout=$(jq --raw-output --exit-status '.proposals[0].name' proposal.json)
