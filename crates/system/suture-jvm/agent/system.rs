@@ -74,7 +74,9 @@ impl File {
     fn open(path: &str, flags: c_long) -> Option<Self> {
         let path = CString::new(path).ok()?;
         // SAFETY: the path ends with a zero.
-        let file = unsafe { syscall(OPENAT, CURRENT_DIRECTORY, path.as_ptr(), flags | CLOSE_ON_EXEC, 0o600 as c_long) };
+        let file = unsafe {
+            syscall(OPENAT, CURRENT_DIRECTORY, path.as_ptr(), flags | CLOSE_ON_EXEC, 0o600 as c_long)
+        };
         (file >= 0).then(|| Self(file))
     }
 
