@@ -42,7 +42,7 @@ reviewer() { XDG_CONFIG_HOME=$PWD/reviewer.config "$@"; }
 token() { jq --raw-output ".$1"' | split(" ") | last' init.json; }
 ask() { echo "$1" >&"${CLIENT[1]}" && read -r answer <&"${CLIENT[0]}" || fail 'the client has ended'; }
 
-# Starts the server, and rolls out all live fixes by one `propose` and one `approve`. Sets $rollout, and $before to the elections until the approval.
+# Starts the server, and rolls out all live fixes by one `propose` and one `approve`. Sets $rollout to the last, and $before to the elections until the approval.
 propose_and_approve() {
   for person in author reviewer; do suture key new -o $person --no-passphrase --comment $person > /dev/null; done
   suture init --json --me author --key author --reviewer reviewer.pub --listen "$SUBNET.9:7443" --no-builder > init.json
@@ -56,13 +56,13 @@ propose_and_approve() {
   # The exit code says that some fixes need a restart, or that some files are not identified.
   suture propose "$daemon" --json --risk 'Clients that send malformed input are disconnected.' "${options[@]}" > proposal.json ||
     [[ $? == [13] ]] || fail "nothing was proposed: $(< proposal.json)"
-  refusal=$(jq --raw-output '.proposals[0].progress.failed? // empty' proposal.json)
-  [ -z "$refusal" ] || fail "the live patch was refused: $refusal"
-  rollout=$(jq --raw-output --exit-status '.proposals[0].name' proposal.json)
+  # Each jar has its own proposal.
+  mapfile -t rollouts < <(jq --raw-output '.proposals[] | select(.progress.failed? | not).name' proposal.json)
+  [ ${#rollouts[@]} -gt 0 ] || fail "no live patch was made: $(jq --raw-output '.proposals[].progress.failed?' proposal.json)"
   before=$(elections)
   echo "\$ suture approve $daemon"
   reviewer suture approve "$daemon" --yes --reason 'The fixes reject input before it is replicated.'
-  timeout 30m suture rollout watch "$rollout"
+  for rollout in "${rollouts[@]}"; do timeout 30m suture rollout watch "$rollout"; done
   suture exposure > exposure.txt || true
   grep " is open" exposure.txt || true
 }
