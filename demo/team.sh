@@ -72,6 +72,6 @@ count() {
   local written failed held=$(($(elections) - before))
   ask count
   read -r written failed <<< "$answer"
-  echo "$(grep -c 'is closed: 3 patched live' exposure.txt) vulnerabilities closed, $written writes, $failed failed, $held elections"
+  echo "$(grep -c 'is closed.*: 3 patched live' exposure.txt) vulnerabilities closed, $written writes, $failed failed, $held elections"
   ((written > 0 && failed == 0 && held == 0)) || fail 'the group was disturbed'
 }
