@@ -241,6 +241,7 @@ impl Link {
                 depositary.exchange(self, desired.deposit)?;
                 if depositary.is_current(desired.deposit) { Ok(desired) } else { self.client().desired("") }
             });
+            depositary.store(self);
             self.lock().is_refused = answer.as_ref().is_err_and(|why| why.code == ErrorKind::Unauthenticated);
             self.problem(
                 "desired",

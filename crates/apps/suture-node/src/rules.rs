@@ -27,6 +27,8 @@ pub(crate) struct RuleBook {
     catalog: Vec<Bundle>,
     path: PathBuf,
     fleet: String,
+    /// Whether the file lacks these rules.
+    pub(crate) is_unwritten: bool,
 }
 
 impl RuleBook {
@@ -64,10 +66,11 @@ impl RuleBook {
     }
 
     /// Deleting the file works on a full disk, so a restart never brings back a rule that has ended.
-    pub(crate) fn write(&self) -> Result<(), Failure> {
+    pub(crate) fn write(&mut self) -> Result<(), Failure> {
         let stored = Stored { fleet: self.fleet.clone(), rules: self.rules() };
-        files::write(&self.path, &serde_json::to_vec(&stored).unwrap_or_default())
-            .inspect_err(|_| drop(std::fs::remove_file(&self.path)))
+        let written = files::write(&self.path, &serde_json::to_vec(&stored).unwrap_or_default());
+        self.is_unwritten = written.is_err();
+        written.inspect_err(|_| drop(std::fs::remove_file(&self.path)))
     }
 
     pub(crate) fn files(&self) -> Vec<Files> {

@@ -52,6 +52,10 @@ impl Driver {
                 Err(failure) => self.problems.set("settings", Some(failure.in_one_line())),
             }
         }
+        if self.context.rules.borrow().is_unwritten {
+            let written = self.context.rules.borrow_mut().write();
+            self.problems.set("rules", written.err().map(|failure| failure.in_one_line()));
+        }
         self.fetch(now);
         let directory = self.machine.directory();
         let seen = catalog::fingerprint(&directory, &self.settings);

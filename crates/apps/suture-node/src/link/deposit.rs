@@ -19,6 +19,8 @@ pub(super) struct Depositary {
     deposit: Option<Deposit>,
     /// The server's position at the last exchange.
     exchanged: Option<Position>,
+    /// Whether the file lacks the deposit.
+    is_unwritten: bool,
 }
 
 impl Depositary {
@@ -27,7 +29,8 @@ impl Depositary {
         let path = state.fleet().join("deposit.json");
         let deposit: Option<Deposit> =
             std::fs::read(&path).ok().and_then(|json| serde_json::from_slice(&json).ok());
-        Self { exchanged: deposit.as_ref().map(|own| own.position), deposit, path, bundles: state.assigned() }
+        let exchanged = deposit.as_ref().map(|own| own.position);
+        Self { exchanged, deposit, path, bundles: state.assigned(), is_unwritten: false }
     }
 
     /// Whether the server has had the chance to take this deposit.
@@ -69,11 +72,18 @@ impl Depositary {
             receipt = client.offer(&offer)?;
         }
         self.exchanged = receipt.deposit.as_ref().map(|own| own.position);
-        if let Some(deposit) = receipt.deposit {
-            let written = files::write(&self.path, &serde_json::to_vec(&deposit).unwrap_or_default());
-            link.problem("deposit", written.err().map(|failure| failure.in_one_line()));
-            self.deposit = Some(deposit);
+        if receipt.deposit.is_some() {
+            (self.deposit, self.is_unwritten) = (receipt.deposit, true);
         }
         Ok(())
+    }
+
+    /// Writes the deposit, unless that has succeeded since it came.
+    pub(super) fn store(&mut self, link: &Link) {
+        if self.is_unwritten {
+            let written = files::write(&self.path, &serde_json::to_vec(&self.deposit).unwrap_or_default());
+            self.is_unwritten = written.is_err();
+            link.problem("deposit", written.err().map(|failure| failure.in_one_line()));
+        }
     }
 }

@@ -175,6 +175,28 @@ fn a_full_disk_neither_blocks_a_rollback_nor_lets_a_restart_undo_it() {
 }
 
 #[test]
+fn a_rule_and_the_deposit_are_written_as_soon_as_they_can_be() {
+    let mut fleet = Fleet::start("unwritten", "");
+    let mut node = fleet.prepare_node("a", "");
+    node.start_agent();
+    await_status(&node, "/fleet/connected", "true");
+    let files = ["rules.json", "deposit.json"].map(|name| node.here.join("state/fleet").join(name));
+    for file in &files {
+        drop(fs::remove_file(file));
+        fs::create_dir(file).unwrap();
+    }
+    fleet.roll_out("fix", QUICK);
+    fleet.await_state("fix", Completed);
+    await_status(&node, "/problems", "rules.json");
+    await_status(&node, "/problems", "deposit.json");
+    fleet.server = None;
+    for file in &files {
+        fs::remove_dir(file).unwrap();
+        until("the file", || file.is_file(), |exists| *exists);
+    }
+}
+
+#[test]
 fn an_agent_that_cannot_join_says_so_at_the_start() {
     let fleet = Fleet::start("no-start", "");
     let node = fleet.prepare_node("a", "");
