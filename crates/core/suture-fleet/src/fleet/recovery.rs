@@ -21,7 +21,7 @@ use crate::gates::PlanFile;
 use crate::limits::{check_size, require};
 use crate::nodes::Standing;
 
-/// For so long, a new log waits for agents that may know an earlier one.
+/// For so long, a new log waits for all agents that may know an earlier one. For the first, it waits without a limit.
 const CENSUS: Duration = Duration::from_mins(1);
 /// For so long after a loss has shown, pods wait for the rules to come back.
 const RETURN: Duration = Duration::from_secs(30);
@@ -80,7 +80,7 @@ impl Fleet {
     pub(super) fn may_be_lost(&self) -> bool {
         let has_reported = |host: &String| self.nodes.by_name.get(host).is_some_and(|own| own.last.is_some());
         self.terms.is_first()
-            && self.clock < CENSUS
+            && (self.clock < CENSUS || !self.nodes.by_name.values().any(|own| own.last.is_some()))
             && !(self.knows_cluster() && self.nodes.hosted.keys().all(has_reported))
     }
 
@@ -95,8 +95,9 @@ impl Fleet {
     /// A person whom the lost entries have removed must not act before they are back.
     pub(super) fn check_recovered(&self, command: &Command) -> Result<(), ApiError> {
         require(!matches!(command, Command::Steer { .. } | Command::Amend(_)) || !self.may_be_lost(), || {
-            Unavailable
-                .because("the server is new, and waits up to a minute for the agents of all pods; try again")
+            Unavailable.because(
+                "the server is new, and waits for the agents of all pods; try again, or check that they run",
+            )
         })
     }
 

@@ -107,6 +107,21 @@ fn a_pod_that_moves_keeps_its_order_and_only_its_new_agent_speaks_for_it() {
 }
 
 #[test]
+fn a_new_server_is_not_steered_before_an_agent_has_had_its_say() {
+    let mut world = cluster(2);
+    place(&mut world, "a", "n0");
+    place(&mut world, "b", "n1");
+    world.create("fix", "fix", "").unwrap();
+    let is_refused = |world: &mut World| {
+        world.steer("fix", Steering::Start).is_err_and(|why| why.to_string().contains("the server is new"))
+    };
+    world.pass(Duration::from_mins(2));
+    assert!(is_refused(&mut world));
+    world.report("n0", |_| {}).unwrap();
+    assert!(!is_refused(&mut world));
+}
+
+#[test]
 fn a_lost_canary_is_replaced_and_leaves_nothing_behind() {
     let mut world = soaking();
     world.fleet.end("ns/a/main");
