@@ -153,6 +153,8 @@ has_members() { holds "[.nodes[] | select(.state == \"online\" and (.member_of |
 counts() { holds ".vulnerabilities[0] | [.exposed, .unknown, .patched] == [$1, $2, $3]" exposure; }
 vouches_for() { holds "[.statements[].products[]] | length == $1" exposure --openvex; }
 in_agent() { kubectl -n suture exec daemonset/suture-agent -c agent -- /usr/bin/suture "$@" 2>&1 || true; }
+has_no_server() { [ -z "$(kubectl -n suture get pods --selector app.kubernetes.io/component=server -o name)" ]; }
+median() { sort -n | awk '{ all[NR] = $1 } END { print "median " all[int((NR + 1) / 2)] " ms, longest " all[NR] " ms, of " NR }'; }
 # Changes when a pod is replaced, or a container restarts.
 runs() { kubectl get pods -o 'jsonpath={.items[*].status.containerStatuses[*].containerID}'; }
 
