@@ -92,6 +92,8 @@ pub struct Agent {
     /// In a fleet, the standing rules, and how the service has fared with each bundle.
     pub(crate) rules: Rules,
     pub(crate) histories: BTreeMap<String, History>,
+    /// The bundles that the service has got once more after it was left out, until a start with them passes.
+    retried: BTreeSet<String>,
     /// The last end of the service, until its supervisor says whether that was a failure.
     last_run: Option<Run>,
     /// The time of the last step.

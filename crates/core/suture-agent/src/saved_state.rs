@@ -182,6 +182,16 @@ impl Memory {
         self.crashes.remove(&(program.to_owned(), bundle.to_owned())).is_some()
     }
 
+    /// Whether any program crashes again and again with this bundle.
+    pub(crate) fn leaves_out(&self, bundle: &str) -> bool {
+        self.crashes.iter().any(|((_, of), count)| of == bundle && *count >= CRASHES_MAX)
+    }
+
+    /// Lets a program have a bundle again, until its next crash.
+    pub(crate) fn allow_one_more(&mut self, program: &str, bundle: &str) {
+        self.crashes.insert((program.to_owned(), bundle.to_owned()), CRASHES_MAX - 1);
+    }
+
     /// Whether any crash count is still below the limit and so can be reset.
     pub(crate) fn counts_crashes(&self) -> bool {
         self.crashes.values().any(|count| *count < CRASHES_MAX)

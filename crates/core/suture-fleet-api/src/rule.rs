@@ -23,7 +23,7 @@ pub struct StandingRule {
     /// Whether the rollout is stopped, so that only nodes with an order get the patch.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
-    /// The workloads whose new processes get no patch, because of evidence against it.
+    /// The workloads with evidence against the patch. Only their instances that have failed with it still get it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub held: BTreeSet<String>,
     /// The instances that an operator has left out, by the agent's names. The machine has the empty one.
@@ -55,8 +55,17 @@ pub enum Start {
     Pending,
     /// The process has stayed up, and has passed its checks.
     Passed,
-    /// It has ended in a failure before that. This stands until a start passes.
+    /// It has ended in a failure before that.
     Failed,
+    /// The start before has failed, and it is too early to tell of this one.
+    Retrying,
+}
+
+impl Start {
+    /// Whether a start has failed, and none has passed since.
+    pub fn has_failed(self) -> bool {
+        matches!(self, Self::Failed | Self::Retrying)
+    }
 }
 
 /// The workload of a pod's container: all pods of one controller, or all of a namespace that have none.

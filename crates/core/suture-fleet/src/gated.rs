@@ -97,7 +97,7 @@ impl GatedRollout {
                 self.overtaken.clear();
             }
             Event::Accepted(Signed { request, .. }) => match request {
-                Request::Resume => self.evidence = Evidence::default(),
+                Request::Resume => self.evidence.clear(),
                 Request::Skip(node) => _ = self.skipped.insert(node.clone()),
                 Request::Retry(node) => _ = self.skipped.remove(node),
                 Request::Rescue(nodes) => self.skipped.retain(|node| !nodes.contains(node)),

@@ -161,11 +161,16 @@ fn standing() -> Outcome {
         all.last().map_or("-".to_owned(), |most| format!("{}, at most {most}", all[all.len() / 2]))
     };
     println!(
-        "| mishap | starts | without a server | other failures | left out | held | still held | seconds | pods |"
+        "| mishap | starts | without a server | other failures | timed out | held | still held | seconds | pods |"
     );
-    for mishap in
-        [Mishap::None, Mishap::Outage, Mishap::CrashAtStart, Mishap::CrashEvery(60), Mishap::CrashEvery(600)]
-    {
+    for mishap in [
+        Mishap::None,
+        Mishap::Kills,
+        Mishap::Outage,
+        Mishap::CrashAtStart,
+        Mishap::CrashEvery(60),
+        Mishap::CrashEvery(600),
+    ] {
         let runs =
             Churn::of(0..seeds, mishap).map_err(|(seed, what)| format!("{mishap:?}, seed {seed}: {what}"))?;
         let sum = |count: fn(&Churn) -> u32| runs.iter().map(count).sum::<u32>();
@@ -175,7 +180,7 @@ fn standing() -> Outcome {
             sum(|run| run.starts),
             sum(|run| run.starts_alone),
             sum(|run| run.failures),
-            sum(|run| run.has_left_out.into()),
+            sum(|run| run.has_timed_out.into()),
             held().count(),
             sum(|run| run.is_held.into()),
             spread(held().filter_map(|run| run.held_after).collect()),

@@ -14,6 +14,8 @@ use crate::violation::Violation;
 pub enum Mishap {
     /// Nothing does.
     None,
+    /// Every 20 seconds on average, one of its pods is killed, or all are replaced in turn.
+    Kills,
     /// For a while, each process fails soon after its start, with or without the patch.
     Outage,
     /// The patch crashes each new process.
@@ -35,8 +37,8 @@ pub struct Churn {
     pub harmed: usize,
     /// The seconds from the beginning of the mishap to the first hold.
     pub held_after: Option<u64>,
-    /// Whether an agent has left a pod unpatched that had failed three times in a row for other reasons.
-    pub has_left_out: bool,
+    /// Whether a pod has been up without the patch for as long as a readiness gate waits.
+    pub has_timed_out: bool,
     /// Whether a hold has lasted to the end, so that it needs a person.
     pub is_held: bool,
 }

@@ -62,6 +62,12 @@ fn a_hold_needs_a_person_only_if_the_patch_is_the_cause() {
 }
 
 #[test]
+fn a_pod_that_is_killed_at_three_starts_gets_the_patch_again() {
+    let run = Churn::of(21..22, Mishap::None).unwrap().remove(0);
+    assert!(!run.has_timed_out, "{run:?}");
+}
+
+#[test]
 fn explaining_does_not_change_the_run() {
     for seed in (0..50).chain([99, 199]) {
         let scenario = Scenario::generate(seed, None);

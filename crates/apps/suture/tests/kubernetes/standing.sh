@@ -16,11 +16,9 @@ serving() {
 }
 get() { cluster in control curl --silent --max-time 5 "http://$1:8080/${2:-}"; }
 scale_server() { kubectl -n suture scale deployment/suture-server --replicas "$1" > /dev/null; }
-has_no_server() { [ -z "$(kubectl -n suture get pods --selector app.kubernetes.io/component=server -o name)" ]; }
 is_settled() { kubectl rollout status --timeout 5s deployment/web && [ "$(serving | grep -c ^store-)" = 3 ]; }
 is_held() { holds '.warnings // [] | tostring | contains("no longer get the patch")' exposure; }
 is_released() { holds '.warnings // [] | tostring | contains("no longer get the patch") | not' exposure; }
-median() { sort -n | awk '{ all[NR] = $1 } END { print "median " all[int((NR + 1) / 2)] " ms, longest " all[NR] " ms, of " NR }'; }
 # Whether all processes have run for so long that the patch `fragile` spares them.
 are_old() { for address in $(serving | cut -d ' ' -f 2); do (($(get "$address" unpatched) > 9000)) || return; done; }
 
@@ -120,7 +118,7 @@ while ((SECONDS < end)); do
       ;;
   esac > /dev/null
   PATIENCE=400 await is_settled
-  ! is_held > /dev/null 2>&1 || { echo 'passing-hold' >> events && await is_released; }
+  is_released > /dev/null 2>&1 || { echo 'passing-hold' >> events && await is_released; }
 done
 touch calm
 wait $watcher

@@ -51,8 +51,15 @@ impl TrackedProcess {
 }
 
 impl Agent {
-    /// Whether the server has evidence against a bundle in the workload of a process.
+    /// Whether the server's evidence against a bundle spares a process. A service whose start has failed goes on
+    /// trying up to its own limit, because only that can refute the evidence.
     pub(crate) fn is_held_for(&self, digest: &str, known: &TrackedProcess) -> bool {
+        let is_on_trial =
+            self.histories.get(digest).and_then(|own| own.patched).is_some_and(Start::has_failed);
+        !is_on_trial && self.is_workload_held(digest, known)
+    }
+
+    fn is_workload_held(&self, digest: &str, known: &TrackedProcess) -> bool {
         self.rules.of(digest).filter(|rule| !rule.held.is_empty()).is_some_and(|rule| {
             rule.held.contains(&self.rules.workload.clone().unwrap_or_else(|| workload_of_user(known.user())))
         })
@@ -136,13 +143,46 @@ impl Agent {
                 }
                 let history = self.history_of(digest, &known);
                 let start = if *runs { &mut history.patched } else { &mut history.unpatched };
-                if !is_starting || *start != Some(Start::Failed) {
-                    *start = Some(if *is_starting { Start::Pending } else { Start::Passed });
+                let has_failed = start.is_some_and(Start::has_failed);
+                *start = Some(match (is_starting, has_failed) {
+                    (true, true) => Start::Retrying,
+                    (true, false) => Start::Pending,
+                    (false, _) => Start::Passed,
+                });
+                // The cause of its failures has passed, and it was not the patch.
+                history.patched.take_if(|_| !runs && !is_starting && has_failed);
+                if *runs && !is_starting {
+                    history.unpatched = None;
+                    self.retried.remove(digest);
                 }
-                history.unpatched.take_if(|_| *runs && !is_starting);
             }
             let is_starting = age < SOON || bundles.iter().any(|(.., is_starting)| *is_starting);
             self.processes.entry(known.process.pid).and_modify(|known| known.life.is_starting = is_starting);
+        }
+        self.retry_left_out(effects);
+    }
+
+    /// Gives one more try to a service that was left out and has stayed up, unless its whole workload has failed.
+    fn retry_left_out(&mut self, effects: &mut Vec<Effect>) {
+        let is_due = |rule: &StandingRule, known: &TrackedProcess| {
+            !known.life.is_starting
+                && known.life.is_service(self.now)
+                && self.memory.is_crash_looping(&known.counted_as(), &rule.bundle)
+                && !self.is_workload_held(&rule.bundle, known)
+        };
+        let rules = self.rules.known().map(|(rule, _)| rule).filter(|rule| {
+            !rule.paused && self.memory.leaves_out(&rule.bundle) && !self.retried.contains(&rule.bundle)
+        });
+        let due = rules.filter_map(|rule| {
+            Some((
+                self.processes.values().find(|known| is_due(rule, known))?.counted_as(),
+                rule.bundle.clone(),
+            ))
+        });
+        for (program, digest) in due.collect::<Vec<_>>() {
+            self.memory.allow_one_more(&program, &digest);
+            self.retried.insert(digest);
+            effects.push(Effect::Remember);
         }
     }
 
@@ -170,7 +210,7 @@ impl Agent {
             } else if suspects.iter().any(|(suspect, _)| *suspect == digest) {
                 history.failures = history.failures.saturating_add(1);
                 history.patched = if is_starting { Some(Start::Failed) } else { history.patched };
-                if is_starting && history.unpatched != Some(Start::Failed) {
+                if is_starting {
                     self.count_end(&known, &digest, how, SOON.max(2 * age), effects);
                 }
             }

@@ -9,7 +9,6 @@ use suture_rollout::{Input, Phase, State};
 use suture_text::page::listed;
 
 use super::Fleet;
-use crate::evidence::{Baseline, Workload};
 use crate::gated::GatedRollout;
 use crate::limits::line;
 use crate::nodes::{Machine, patch_of};
@@ -89,48 +88,56 @@ impl Fleet {
             return;
         }
         let name = workload(&self.nodes.by_name[node], now);
-        if own.evidence.note(&name, node, (before.unwrap_or_default(), now), self.clock).fails_anyway() {
-            return self.tell(rollout, Input::Evidence(name, None));
-        }
-        let own = &self.rollouts[rollout];
         let before = before.unwrap_or_default();
-        let has_failed = now.patched == Some(Start::Failed) || now.failures > before.failures;
-        let has_recovered = (before.patched, now.patched) == (Some(Start::Failed), Some(Start::Passed));
-        let found = own.evidence.of(&name).filter(|_| has_failed || has_recovered);
-        let finding = found.and_then(|found| self.finding(own, &name, found));
-        if finding.is_none() && has_recovered {
+        let has_recovered = own.evidence.note(&name, node, (before, now), self.clock);
+        let has_failed = now.failures > before.failures
+            || now.patched.is_some_and(Start::has_failed) && !before.patched.is_some_and(Start::has_failed);
+        if own.evidence.excuse(&name) {
             self.tell(rollout, Input::Evidence(name, None));
-        } else if let Some(why) = finding.filter(|_| has_failed) {
+        } else if has_recovered {
+            self.review_hold(rollout, name);
+        } else if let Some(why) = has_failed.then(|| self.finding(rollout, &name)).flatten() {
             let text = format!(
                 "new processes of {name} no longer get the patch, because {why}; run `suture rollout rollback {0}`, or \
                  `suture rollout resume {0}` if it is not the cause",
-                own.name
+                self.rollouts[rollout].name
             );
             self.tell(rollout, Input::Evidence(name, Some(line(&text))));
         }
     }
 
-    fn finding(&self, rollout: &GatedRollout, name: &str, found: &Workload) -> Option<String> {
+    /// Forgets old evidence, and that of instances which can no longer confirm it.
+    pub(super) fn age_evidence(&mut self, rollout: usize) {
+        let (evidence, nodes) = (&mut self.rollouts[rollout].evidence, &self.nodes.by_name);
+        if self.clock.as_secs().is_multiple_of(60) {
+            evidence.expire(self.clock);
+        }
+        for name in evidence.drop_retries(|node| !nodes.get(node).is_some_and(Machine::exists)) {
+            self.review_hold(rollout, name);
+        }
+    }
+
+    /// Ends the hold of a workload unless the rest of the evidence suffices.
+    fn review_hold(&mut self, rollout: usize, name: String) {
+        if self.finding(rollout, &name).is_none() {
+            self.tell(rollout, Input::Evidence(name, None));
+        }
+    }
+
+    fn finding(&self, rollout: usize, name: &str) -> Option<String> {
+        let rollout = &self.rollouts[rollout];
+        let found = rollout.evidence.of(name)?;
         if let Some(nodes) = found.failed_starts() {
             let nodes: Vec<_> = nodes.into_iter().map(str::to_owned).collect();
             return Some(format!("{} have failed at their start with it", listed(&nodes, 3)));
         }
-        let count = found.excess(|| self.baseline(rollout, name))?;
-        Some(format!("its instances have failed {count} times with it, far more often than before"))
-    }
-
-    fn baseline(&self, rollout: &GatedRollout, name: &str) -> Baseline {
         let patched_for = Duration::try_from(self.now.duration_since(rollout.created)).unwrap_or_default();
-        let mut baseline = Baseline { patched_for, ..Baseline::default() };
-        for machine in self.nodes.by_name.values() {
+        let is_instance = |machine: &&Machine| {
             let patch = machine.last.as_ref().and_then(|(_, report)| patch_of(report, &rollout.name));
-            if let Some(history) =
-                patch.and_then(|patch| patch.history).filter(|own| workload(machine, *own) == name)
-            {
-                baseline.instances += 1;
-                baseline.uptimes.extend(Some(history.uptime_s).filter(|seconds| *seconds > 0));
-            }
-        }
-        baseline
+            patch.and_then(|patch| patch.history).is_some_and(|own| workload(machine, own) == name)
+        };
+        let count =
+            found.excess(patched_for, || self.nodes.by_name.values().filter(is_instance).count() as u32)?;
+        Some(format!("its instances have failed {count} times with it, far more often than before"))
     }
 }

@@ -36,8 +36,8 @@ impl Fleet {
             self.record(reminder);
         }
         for rollout in 0..self.rollouts.len() {
-            if is_new_second && second.is_multiple_of(60) {
-                self.rollouts[rollout].evidence.expire(self.clock);
+            if is_new_second {
+                self.age_evidence(rollout);
             }
             if is_new_second && self.rollouts[rollout].is_judged(self.now) {
                 self.judge(rollout);

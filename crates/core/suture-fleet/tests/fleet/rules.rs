@@ -1,6 +1,8 @@
 //! A completed rollout is a rule for all nodes, and only evidence holds it, for one workload.
 
-use suture_fleet_api::act::Steering;
+use std::time::Duration;
+
+use suture_fleet_api::act::{Command, Steering};
 use suture_fleet_api::node::PatchReport;
 use suture_fleet_api::rule::{History, StandingRule, Start};
 use suture_fleet_api::view::RolloutState;
@@ -135,6 +137,45 @@ fn a_hold_ends_when_a_failed_instance_has_stayed_up_with_the_patch() {
     assert_eq!(held(&world).len(), 1);
     tell(&mut world, "a", History { patched: Some(Start::Passed), ..failed_start(None) });
     assert_eq!(held(&world), [""; 0]);
+}
+
+#[test]
+fn a_hold_ends_when_a_failed_instance_is_removed_while_it_runs_again() {
+    for (last, is_replaced, expected) in [
+        (Start::Failed, true, 1),
+        (Start::Failed, false, 1),
+        (Start::Retrying, true, 0),
+        (Start::Retrying, false, 0),
+    ] {
+        let mut world = completed();
+        for node in ["b", "c", "d"] {
+            tell(&mut world, node, failed_start(None));
+        }
+        tell(&mut world, "b", History { patched: Some(last), ..failed_start(None) });
+        assert_eq!(held(&world).len(), 1);
+        if is_replaced {
+            tell(&mut world, "b", History { unpatched: Some(Start::Pending), ..History::default() });
+        } else {
+            world.act("commander", Command::Retire("b".to_owned())).unwrap();
+        }
+        world.pass(Duration::from_secs(1));
+        world.fleet.tick();
+        assert_eq!(held(&world).len(), expected, "{last:?}, {is_replaced}");
+    }
+}
+
+#[test]
+fn the_earlier_rate_outlasts_the_instances_that_have_shown_it() {
+    let mut world = completed();
+    for history in [86_400, 0].map(|uptime_s| History { uptime_s, ..History::default() }) {
+        for node in NODES {
+            tell(&mut world, node, history);
+        }
+    }
+    for (failures, node) in (1..=2).flat_map(|failures| NODES.map(|node| (failures, node))) {
+        tell(&mut world, node, History { failures, ..History::default() });
+    }
+    assert_eq!(held(&world).len(), 1);
 }
 
 #[test]

@@ -21,6 +21,8 @@ const NODES: usize = 3;
 const SECONDS: u64 = 1800;
 /// A rollout or a rollback has this many seconds.
 const PATIENCE: u64 = 300;
+/// The default timeout of the readiness gate, in seconds.
+const GATE_TIMEOUT: u64 = 120;
 /// The seconds between two failures of a pod, on average: in a quiet, a usual and a flaky workload.
 const LIFETIMES: [u64; 3] = [86_400, 7200, 600];
 
@@ -172,12 +174,30 @@ impl Cluster {
         if self.second == self.hit.1 && self.mishap == Mishap::CrashAtStart {
             self.outdated.extend(self.uids(|pod| pod.workload == self.hit.0));
         }
-        if self.second.is_multiple_of(10)
+        if self.mishap == Mishap::Kills && is_busy && self.second >= self.hit.1 {
+            self.disturb();
+        }
+        if self.second.is_multiple_of(if self.mishap == Mishap::Kills { 4 } else { 10 })
             && let Some(uid) = self.outdated.pop()
         {
             self.replace(&uid, None);
         }
         self.fail();
+    }
+
+    /// Like an operator who tests the cluster, it waits until all pods of the workload are up.
+    fn disturb(&mut self) {
+        let own: Vec<_> = self.pods.iter_mut().filter(|pod| pod.workload == self.hit.0).collect();
+        if self.random.below(20) > 0 || !own.iter().all(|pod| pod.run.is_some_and(Run::serves)) {
+            return;
+        }
+        if self.random.below(3) == 0 {
+            self.outdated.extend(own.iter().map(|pod| pod.placement.place.pod.clone()));
+        } else {
+            let at = self.random.below(own.len());
+            self.churn.failures += 1;
+            own.into_iter().skip(at).take(1).for_each(|pod| pod.fail(End::Killed));
+        }
     }
 
     fn fail(&mut self) {
@@ -188,7 +208,7 @@ impl Cluster {
             let is_caused = match self.mishap {
                 Mishap::CrashAtStart => run.age == 1,
                 Mishap::CrashEvery(seconds) => self.random.below(seconds as usize) == 0,
-                Mishap::None | Mishap::Outage => false,
+                Mishap::None | Mishap::Kills | Mishap::Outage => false,
             };
             if is_hit && is_caused && run.is_patched() {
                 self.harmed.insert(pod.placement.place.pod.clone());
@@ -306,8 +326,8 @@ impl Cluster {
             let mut rules = self.nodes.iter().flat_map(|node| &node.rules);
             let is_excused = self.mishap != Mishap::None && pod.workload == self.hit.0
                 || rules.any(|rule| rule.held.contains(&format!("{namespace}/{owner}")));
+            self.churn.has_timed_out |= pod.run.is_some_and(|run| run.age >= run.serves_at + GATE_TIMEOUT);
             if !is_excused && pod.run.is_some_and(Run::serves) {
-                self.churn.has_left_out = true;
                 Invariant::Standing.require(pod.short_runs == 3, || {
                     format!("{} serves without the patch at {}", pod.name(), self.second)
                 })?;
