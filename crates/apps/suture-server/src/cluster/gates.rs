@@ -1,6 +1,7 @@
 //! Opens the readiness gate of a pod once its containers have their patches.
 //!
-//! The condition outlives a restart of a container, so its message names the runs that it is for.
+//! The condition outlives a restart of a container, so its message names the runs that it is for. The gate closes
+//! when one of them ends, because the kubelet would find the next one ready before the server has seen it.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::SyncSender;
@@ -44,8 +45,10 @@ impl Gates {
         timeout: Duration,
         writes: &SyncSender<Write>,
     ) -> Vec<Notice> {
-        let is_open =
-            |pod: &Pod| pod.gate.as_ref().and_then(|own| own.split(';').next()) == Some(&message(pod));
+        let is_open = |pod: &Pod| {
+            pod.gate.as_ref().and_then(|own| own.split(';').next()) == Some(&message(pod))
+                && serving(pod).all(|one| one.ended.as_ref().is_none_or(|end| end.id != one.id))
+        };
         let closed: Vec<_> = pods
             .filter(|pod| !pod.is_leaving && !pod.containers.is_empty() && !is_open(pod))
             .cloned()
