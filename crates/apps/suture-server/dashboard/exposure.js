@@ -96,6 +96,9 @@ function row(vulnerability, workloads) {
   if (vulnerability.unconfirmed) {
     evidence.push(h("p.muted", {}, `${count(vulnerability.unconfirmed)} with an unconfirmed backport`));
   }
+  if (vulnerability.unknown_state) {
+    evidence.push(h("p.muted", {}, `${count(vulnerability.unknown_state)} with unknown old state`));
+  }
   const steps = next.map((step) => h("p", {}, withCode(step)));
   return h(
     "tr",

@@ -336,4 +336,5 @@ export type VulnerabilityView = Counts & {
   severity?: string;
   title: string;
   unconfirmed?: number | null;
+  unknown_state?: number | null;
 };

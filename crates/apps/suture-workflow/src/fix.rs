@@ -246,7 +246,7 @@ impl Survey {
         let (mut report, Scanned { mut updates, advisories, rebuilds, .. }) =
             judge(chosen, &fixes, (&mut self.scanner, sources, data), progress);
         self.rebuilds = rebuilds;
-        for row in report.verdicts.iter().filter(|row| row.doubt.is_some()) {
+        for row in report.verdicts.iter().filter(|row| row.is_partial) {
             if let Some(rebuild) = self.rebuilds.get_mut(&row.build) {
                 rebuild.obstacle.get_or_insert_with(|| "only some of its packages were rebuilt".to_owned());
             }

@@ -113,6 +113,7 @@ fn no_patch() -> PatchFacts {
         critical: 0,
         unmatched: 0,
         unconfirmed: 0,
+        unknown_state: false,
         layouts: 0,
         hooks: false,
         encrypted: false,

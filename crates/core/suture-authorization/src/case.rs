@@ -183,6 +183,7 @@ fn class_only_facts(found: &Classification) -> PatchFacts {
         critical: 0,
         unmatched: 0,
         unconfirmed: 0,
+        unknown_state: false,
         layouts: 0,
         hooks: true,
         encrypted: false,

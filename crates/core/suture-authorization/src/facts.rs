@@ -100,6 +100,7 @@ pub(crate) fn of(patch: &Patch) -> PatchFacts {
         critical: sum(&|facts| facts.critical.len()),
         unmatched: sum(&|facts| facts.marks.unmatched.len()),
         unconfirmed: patch.unconfirmed.len() as u64,
+        unknown_state: patch.doubt().is_some(),
         layouts,
         hooks: patch.facts().all(|facts| facts.types.is_empty() || !facts.hooks.is_empty()),
         encrypted: false,

@@ -101,9 +101,15 @@ impl Patch {
             method: self.method,
             left_open: self.left_open.clone(),
             unconfirmed: self.unconfirmed.clone(),
+            has_unknown_state: self.doubt().is_some(),
             has_only_jars: self.facts().all(Facts::is_of_jar),
             parts: parts.collect(),
         }
+    }
+
+    /// Why it is unknown whether results of the old code stay in use.
+    pub fn doubt(&self) -> Option<String> {
+        self.facts().find_map(|facts| facts.doubt.clone())
     }
 
     /// The summary of each payload.

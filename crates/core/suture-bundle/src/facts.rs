@@ -62,6 +62,9 @@ pub struct Facts {
     /// The changed code whose earlier results may stay in use, in words. These are among the notes too.
     #[serde(skip)]
     pub already_run: Vec<String>,
+    /// Why it is unknown whether other results do. The notes have all reasons.
+    #[serde(skip)]
+    pub doubt: Option<String>,
     /// What the search for `critical` went by.
     #[serde(skip)]
     pub marks: Marks,
@@ -154,6 +157,7 @@ impl Facts {
             memory_bytes: size_of(&|kind| kind != SectionKind::Template),
             notes: report.already_run.iter().map(AlreadyRun::warning).chain(report.notes.clone()).collect(),
             already_run: report.already_run.iter().map(AlreadyRun::warning).collect(),
+            doubt: report.doubt(),
             marks: Marks {
                 groups: report.marked.clone(),
                 unmatched: report.unmatched.iter().map(|lost| lost.pattern.clone()).collect(),
@@ -192,6 +196,7 @@ impl Facts {
             memory_bytes: 0,
             notes: Vec::new(),
             already_run: Vec::new(),
+            doubt: None,
             marks: Marks {
                 none_critical: update.none_critical.clone(),
                 unseen: Vec::from_iter(unseen),

@@ -67,7 +67,7 @@ pub(crate) fn describe_conditions(
         if let Some(Condition { function, why, .. }) =
             group.iter().filter(is_result).min_by_key(|condition| condition.why.len())
         {
-            report.already_run.push(AlreadyRun { function: function.clone(), why: why.clone() });
+            report.already_run.push(AlreadyRun::new(function, why));
         }
         // Nearly each new member has a condition on proxies, loaders or other patches, which seldom holds.
         let is_likely = |condition: &&Condition| {

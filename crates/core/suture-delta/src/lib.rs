@@ -13,6 +13,7 @@ pub mod format;
 pub mod go;
 pub mod jvm;
 pub mod model;
+pub mod old_state;
 pub mod point;
 pub mod probes;
 mod range;

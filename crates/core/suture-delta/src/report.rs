@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 pub use suture_patch::CriticalPath;
 
+use crate::range::Range;
 use crate::refusal::Refusal;
 use crate::schema::{SCHEMA, SCHEMA_FOLLOWED, SCHEMA_MARKED, SCHEMA_MARKS_TOLD};
 
@@ -53,6 +54,9 @@ pub struct Report {
     /// Such a process is not protected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub already_run: Vec<AlreadyRun>,
+    /// Changed code whose results are carried by a loop that isn't known to last. Only a process can tell.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub in_loops: Vec<AlreadyRun>,
     /// Why it can't be hot; empty if it can.
     pub refusals: Vec<Refusal>,
     /// The callers of the changed functions, up to the roots.
@@ -145,9 +149,17 @@ pub struct AlreadyRun {
     pub function: String,
     /// The reason, as a clause that follows the name: "runs only at startup".
     pub why: String,
+    /// If any, the results last only while a frame from before the switch is in this code of the old build.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub loops: Vec<Range>,
 }
 
 impl AlreadyRun {
+    /// Results that last as long as the process.
+    pub fn new(function: impl Into<String>, why: impl Into<String>) -> Self {
+        Self { function: function.into(), why: why.into(), loops: Vec::new() }
+    }
+
     /// The finding and its consequence, for a reviewer.
     pub fn warning(&self) -> String {
         format!("{} {}, so the patch alone does not protect a running process", self.function, self.why)

@@ -30,5 +30,7 @@ pub const SCHEMA_SCHEDULER: u32 = 12;
 pub const SCHEMA_OLD_STATE: u32 = 13;
 /// The version of a delta that gives classes another shape when they load.
 pub const SCHEMA_ON_LOAD: u32 = 14;
+/// The version of a delta with results that last only as long as the frames in a loop.
+pub const SCHEMA_LOOPS: u32 = 15;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_ON_LOAD;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_LOOPS;

@@ -107,7 +107,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
         let found =
             old_state::compare(&same, &mut work.changed, &overwritten, &layouts.transient.users, options);
         report.notes.extend(found.notes);
-        (report.already_run, refusals) = (found.already_run, found.refusals);
+        (report.already_run, report.in_loops, refusals) = (found.already_run, found.in_loops, found.refusals);
     }
     let base = if options.below.is_empty() || !refusals.is_empty() {
         BasePatches::default()

@@ -190,6 +190,9 @@ pub struct VulnerabilityView {
     /// How many of the patched processes have an unconfirmed backport.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<u64>,
+    /// In how many of them, without a probe, it is unknown whether results of the old code stay in use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unknown_state: Option<u64>,
     /// The images that have it, and whose pods in the whole cluster all run its patch.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub protected_images: BTreeSet<String>,

@@ -18,7 +18,7 @@ mod startup;
 mod test_hooks;
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
@@ -43,8 +43,8 @@ pub(crate) struct Analysis<'p, 'd> {
     runs: RefCell<FxHashMap<Id, startup::Runs>>,
     goroutines: RefCell<FxHashMap<Id, bool>>,
     dispatch: dispatch::Dispatch<'d>,
-    /// The functions whose values a search has not followed to their end.
-    pub(crate) unfinished: RefCell<BTreeSet<&'d str>>,
+    /// The functions whose values a search has not followed to their end, each with the first reason.
+    pub(crate) unfinished: RefCell<BTreeMap<&'d str, String>>,
 }
 
 impl<'p, 'd> Analysis<'p, 'd> {

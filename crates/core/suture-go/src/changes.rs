@@ -138,7 +138,7 @@ impl<'p, 'd> Changes<'p, 'd> {
         ];
         add_unrelated(&mut refusals, later.concat());
         let already_run = old_state::find(&edits, &functions, &variables.overwritten);
-        let unfinished = old_state::unfinished(&edits, &already_run);
+        let doubts = old_state::doubts(&edits, &already_run);
         let stores = if refusals.is_empty() { stores::find(&edits, start.hooks) } else { Stores::default() };
         let parked = parked::find(&edits, &functions, &awaited);
         drop(edits);
@@ -152,7 +152,7 @@ impl<'p, 'd> Changes<'p, 'd> {
             })
         });
         let notes =
-            [types.notes, variables.notes, start.notes, old_code.notes, waits.chain(unfinished).collect()]
+            [types.notes, variables.notes, start.notes, old_code.notes, waits.chain(doubts).collect()]
                 .concat();
         let mut changes = Self {
             pairs,

@@ -31,8 +31,6 @@ use crate::program::Program;
 pub const SECTION: &str = ".suture.go.twin";
 /// A longer text is an embedded file.
 const STAMP_LEN_MAX: usize = 1000;
-/// The note of a delta whose twin is not whole.
-pub const UNKNOWN_CALLERS: &str = "only some packages of the program were rebuilt, so the others were not searched for results of the old code";
 
 /// How much of a shipped program its twin has.
 #[derive(Debug, Clone, Default)]

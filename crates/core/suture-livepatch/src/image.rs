@@ -25,6 +25,7 @@
 //! string, a new static) can live on in the program's own data. The image of a reverted patch is
 //! retained, and applying the same delta again reuses it.
 
+mod loops;
 mod validate;
 
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,8 @@ use suture_delta::model::{JUMP_LEN, Range};
 use suture_delta::report::AlreadyRun;
 use thiserror::Error;
 
+pub use self::loops::Loops;
+pub(crate) use self::loops::{FRAME_TABLE_LEN, FRAMES_MAX};
 use crate::direction::Direction;
 use crate::hooks::Prepared;
 pub use crate::hooks::RecordedHooks;
@@ -174,6 +177,9 @@ pub struct Record {
     /// Changed code whose results from before the patch may still be in use.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub already_run: Vec<AlreadyRun>,
+    /// Those of them whose results end with the frames in a loop. An earlier release takes them to last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loops: Option<Loops>,
 }
 
 /// The version of [`Record`], and of the code that patch images begin with, that this crate writes.

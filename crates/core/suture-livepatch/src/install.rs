@@ -7,6 +7,7 @@ use suture_delta::model::{
 };
 
 use crate::hooks::Prepared;
+use crate::image::Loops;
 use crate::image::{
     self, BODY_LEN_MAX, HEAD_LEN, Head, ImageState, PatchImage, RECORD_SCHEMA, Record, RecordedCopy,
     RecordedExport, RecordedFunction, RecordedHooks, RecordedOverwrite, RecordedSite,
@@ -240,9 +241,18 @@ fn record(
         symbols,
         frames: frames(delta, layout, base),
         errno: order.errno,
-        already_run: meta.report.already_run.clone(),
+        already_run: meta.report.already_run.iter().chain(&meta.report.in_loops).cloned().collect(),
+        loops: layout.frame_table.map(|offset| loops(order, base + offset)),
         go,
     })
+}
+
+fn loops(order: &Order<'_>, table: u64) -> Loops {
+    let mut findings: Vec<_> = order.delta.meta.report.kept_by_frames().cloned().collect();
+    for code in findings.iter_mut().flat_map(|finding| &mut finding.loops) {
+        (code.start, code.end) = (code.start.wrapping_add(order.bias), code.end.wrapping_add(order.bias));
+    }
+    Loops { table, findings }
 }
 
 /// Where a symbol of the delta, or a place in the old build, is in the process.

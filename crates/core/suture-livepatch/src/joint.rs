@@ -189,10 +189,12 @@ fn merge_commits(commits: &[(&PatchImage, &Commit)]) -> Commit {
         expected: Vec::new(),
         writes: Vec::new(),
         go: None,
+        loops: Vec::new(),
     };
     for (_, commit) in commits {
         all.forbidden.extend_from_slice(&commit.forbidden);
         all.entries.extend_from_slice(&commit.entries);
+        all.loops.extend_from_slice(&commit.loops);
         if let Some(switches) = &commit.go {
             all.go.get_or_insert_default().extend_from_slice(switches);
         }

@@ -24,6 +24,7 @@ pub mod image;
 pub mod install;
 pub mod joint;
 pub mod link;
+pub mod loops;
 pub mod maps;
 pub mod memory;
 pub mod modules;

@@ -35,6 +35,8 @@ pub struct ImageLayout {
     pub sections: Vec<u64>,
     /// For each overwrite the offsets of its saved and its new content.
     pub overwrites: Vec<(u64, u64)>,
+    /// Offset of the table of old frames, if the delta needs one.
+    pub frame_table: Option<u64>,
 }
 
 /// Protection of a part of a patch image.
@@ -144,18 +146,21 @@ impl ImageLayout {
         })?;
         let kinds = [SectionKind::ReadOnly, SectionKind::Frames];
         let read_only = next.part(|at| at.sections(delta, &mut sections, &kinds))?;
-        let mut overwrites = Vec::new();
+        let (mut overwrites, mut frame_table) = (Vec::new(), None);
         let writable = next.part(|at| {
             at.sections(delta, &mut sections, &[SectionKind::Data])?;
             for object in &delta.meta.overwrites {
                 overwrites.push((at.take(object.size, 16)?, at.take(object.size, 16)?));
+            }
+            if delta.meta.report.kept_by_frames().next().is_some() {
+                frame_table = Some(at.take(crate::image::FRAME_TABLE_LEN, 8)?);
             }
             // `.bss` comes last, so that the patcher need not hold its zeros in a buffer.
             at.sections(delta, &mut sections, &[SectionKind::Bss])
         })?;
         next.take(PAGE, PAGE)?;
         let call_stack = next.part(|at| at.take(CALL_STACK_LEN, PAGE))?;
-        Ok(Self { header, text, read_only, writable, call_stack, sections, overwrites })
+        Ok(Self { header, text, read_only, writable, call_stack, sections, overwrites, frame_table })
     }
 
     /// Length of the patch image, in bytes.

@@ -349,7 +349,8 @@ impl Operation {
             .collect();
         let writes = switch::writes(&self.image, direction, now.unix_s);
         let go = record.go.clone().map(|module| vec![GoSwitch { module, bias: record.bias, direction }]);
-        Effect::Commit(Commit { forbidden, entries, expected, writes, go })
+        let loops = Vec::from_iter(record.loops.clone().filter(|_| direction == Direction::On));
+        Effect::Commit(Commit { forbidden, entries, expected, writes, go, loops })
     }
 
     fn switched(&mut self, pause_us: u64, now: Now) -> Effect {

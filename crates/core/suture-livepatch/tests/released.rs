@@ -67,6 +67,16 @@ fn a_stored_delta_of_a_jar_keeps_the_classes_that_are_fixed_on_load() {
 }
 
 #[test]
+fn a_stored_delta_keeps_the_code_of_its_loops() {
+    let delta = format::read(include_bytes!("../../../../fixtures/released/loop.delta")).unwrap();
+    let [found] = &delta.meta.report.in_loops[..] else { panic!("{:?}", delta.meta) };
+    assert_eq!((delta.meta.schema, found.function.as_str()), (15, "rights"));
+    assert!(
+        !found.loops.is_empty() && found.loops.iter().all(|code| delta.meta.old.image.contains(code.start))
+    );
+}
+
+#[test]
 fn a_stored_delta_of_go_keeps_the_packages_that_plugins_may_copy() {
     let delta = format::read(include_bytes!("../../../../fixtures/released/go-plugins.delta")).unwrap();
     let plugins = delta.meta.kind.go().unwrap().plugins.as_ref().unwrap();

@@ -17,6 +17,8 @@ pub struct Fix {
     pub left_open: BTreeSet<String>,
     /// The ids of those whose backport is unconfirmed.
     pub unconfirmed: BTreeSet<String>,
+    /// Whether the search for results of the old code has left a doubt.
+    pub has_unknown_state: bool,
     /// Whether it changes only jars.
     pub has_only_jars: bool,
     /// What it does to each build.

@@ -194,6 +194,7 @@ fn patch_record(patch: &PatchFacts, class: Class) -> Value {
         ("unmatched", long(patch.unmatched)),
         ("unconfirmed", long(patch.unconfirmed)),
         ("layouts", long(patch.layouts)),
+        ("unknown_state", Value::new_bool(patch.unknown_state)),
         ("hooks", Value::new_bool(patch.hooks)),
         ("encrypted", Value::new_bool(patch.encrypted)),
         ("leaks", long(patch.leaks)),

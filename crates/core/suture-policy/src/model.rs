@@ -167,6 +167,9 @@ pub struct PatchFacts {
     /// Backports that aren't known to have the whole fix.
     #[serde(default)]
     pub unconfirmed: u64,
+    /// Whether the search for results of the old code has left a doubt.
+    #[serde(default)]
+    pub unknown_state: bool,
     /// Types whose layout changed.
     pub layouts: u64,
     /// Hooks convert every value of these types.

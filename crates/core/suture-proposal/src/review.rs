@@ -63,12 +63,14 @@ fn holes(
     Opened { record: Record { update, fates, .. }, facts, .. }: &Opened,
     probed: &Probed,
 ) -> Vec<String> {
+    let has_doubt = facts.iter().any(|facts| facts.doubt.is_some());
     let evidence = |id: &str| {
         if let Some(why) = facts.iter().find_map(|facts| facts.already_run.first()) {
             return format!("NOT PROTECTED where the old code has run: {why}");
         }
         let builds = facts.iter().map(|facts| &facts.old_build_id);
-        PatchEvidence::of_probe(probed.covers(builds, id)).words().to_owned()
+        let words = PatchEvidence::of_probe(probed.covers(builds, id)).words();
+        if has_doubt { format!("{words}; OLD STATE IS UNKNOWN") } else { words.to_owned() }
     };
     let line = |(id, status): (&String, &FixStatus)| {
         let hole = update.holes.get(id).cloned().unwrap_or_default();

@@ -228,10 +228,9 @@ fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned()
 }
 
-/// Says so if the notes of a delta show that it was made from only some packages of a Go program.
-pub fn doubt(notes: &[String]) -> Option<&'static str> {
-    let note = suture_go::shipped::UNKNOWN_CALLERS;
-    notes.iter().any(|own| own == note).then_some(note)
+/// Whether the notes of a delta show that it was made from only some packages of a Go program.
+pub fn is_partial(notes: &[String]) -> bool {
+    notes.iter().any(|own| own == suture_delta::old_state::UNKNOWN_CALLERS)
 }
 
 /// The build-id of a program, a library or a jar in hex; empty if there is none.

@@ -25,6 +25,7 @@ use crate::backoff::Backoff;
 use crate::go::{StoppedThreads, ThreadChecker};
 use crate::install::{self, Caller, InstallError, Leftovers};
 use crate::journal::{Journal, JournalEntry};
+use crate::loop_check::Census;
 use crate::proc::ThreadPosition;
 use crate::remote_call::{BorrowFrom, BorrowedThread, Called};
 use crate::stack_check::{StackCheck, StackChecker};
@@ -253,14 +254,15 @@ impl<'p, 'j> Executor<'p, 'j> {
         let mut forbidden = commit.forbidden.clone();
         forbidden.extend(address_space.probed().into_iter().map(|range| (range, PROBED.to_owned())));
         let forbidden = Forbidden::new(&forbidden, &commit.entries).with_passage(passage);
+        let census = Census::new(target, &commit.loops);
         let checker =
-            || -> Box<dyn StackCheck> { Box::new(StackChecker::new(target, address_space, &forbidden)) };
+            || census.beside(StackChecker::new(target, address_space, &forbidden), target, address_space);
         let action = |writer: &Writer<'_>, all_stopped: &dyn Fn() -> bool| {
             // The layout is as old as the wait for the thread.
             if awaited.is_some() {
                 address_space.check_current(target.pid).map_err(StopError::Refused)?;
             }
-            write(target, writer, commit, &[], all_stopped)
+            write(target, writer, commit, &census.writes(), all_stopped)
         };
         let prefault = |writer: &Writer<'_>| prefault(target, writer, commit);
         let can_prefault =

@@ -160,6 +160,7 @@ impl TargetProcess {
             );
         }
         let describe = |(name, id): (&String, &String)| AlreadyRun {
+            loops: Vec::new(),
             function: name.clone(),
             why: format!("may have results of the former patch {id:.12}"),
         };

@@ -73,6 +73,7 @@ mod install;
 mod journal;
 mod limits;
 mod lock;
+mod loop_check;
 mod memory;
 mod operation;
 mod overwrites;

@@ -26,8 +26,8 @@ pub(crate) struct Obstacle {
     /// The function that it is in, or may return into.
     function: Option<String>,
     /// The reason why its stack is unverifiable, if that is the obstacle.
-    doubt: Option<Uncertainty>,
-    stack: Stack,
+    pub(crate) doubt: Option<Uncertainty>,
+    pub(crate) stack: Stack,
     /// The address at which the thread becomes quiescent, if known.
     pub(crate) way_out: Option<u64>,
 }

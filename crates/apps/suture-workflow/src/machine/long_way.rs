@@ -34,7 +34,7 @@ pub(crate) fn build(
         let mut kept = work.path().read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
         let fixed = kept.find(|file| file.extension().is_some_and(|end| end == "new"));
         // Some packages alone are no program.
-        let fixed = fixed.filter(|_| suture_host::comparison::doubt(&built.chosen().report.notes).is_none());
+        let fixed = fixed.filter(|_| !suture_host::comparison::is_partial(&built.chosen().report.notes));
         built.fixed_build = fixed.and_then(|file| std::fs::read(file).ok());
     }
     Ok(outcome)

@@ -61,9 +61,12 @@ pub struct Row {
     /// The input that has changed since their patch was made, `advisory` or `recipe`. That patch then closes nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stale: Option<&'static str>,
-    /// What the analysis of that patch could not check.
+    /// Why it is unknown whether results of the old code stay in use.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub doubt: Option<&'static str>,
+    pub doubt: Option<String>,
+    /// Whether that patch was made from only some packages of a Go program.
+    #[serde(skip)]
+    pub(crate) is_partial: bool,
     /// Why the backport in that patch isn't known to have the whole fix.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<String>,
@@ -128,7 +131,8 @@ impl Report {
                         evidence.is_some()
                             && scan.names(id).any(|name| patch.fix.closes(service, judged.file, name))
                     });
-                    let doubt = closing.clone().find_map(|patch| patch.fix.doubt);
+                    let doubt = closing.clone().find_map(|patch| patch.fix.doubt.clone());
+                    let is_partial = closing.clone().any(|patch| patch.fix.is_partial);
                     // A later bundle may have confirmed the same delta.
                     let doubts = closing.map(|patch| patch.fix.record.as_ref()?.doubt(id));
                     let unconfirmed =
@@ -146,6 +150,7 @@ impl Report {
                             obstacle: obstacle.filter(|_| stale.is_none()),
                             stale,
                             doubt,
+                            is_partial,
                             unconfirmed: unconfirmed.map(str::to_owned),
                             ..Row::of(scan, service, judged, *in_container)
                         });
@@ -229,9 +234,9 @@ impl Row {
             Some(why) => &format!("applied, but unconfirmed: {why}"),
             None => self.evidence?.words(),
         };
-        Some(match (&self.obstacle, self.doubt) {
+        Some(match (&self.obstacle, &self.doubt) {
             (Some(why), _) => format!("{words} by its patch: {why}"),
-            (None, Some(doubt)) => format!("{words}; {doubt}"),
+            (None, Some(doubt)) => format!("{words}; old state is unknown: {doubt}"),
             (None, None) => words.to_owned(),
         })
     }
@@ -267,6 +272,7 @@ impl Row {
             obstacle: None,
             stale: None,
             doubt: None,
+            is_partial: false,
             unconfirmed: None,
             process: service.name.clone(),
             pids: Vec::new(),

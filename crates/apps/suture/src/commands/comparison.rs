@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use suture_builder::Record;
+use suture_delta::old_state::OldState;
 use suture_delta::refusal::Refusal;
 use suture_delta::report::{Report, Verdict};
 use suture_diff::inspect;
@@ -36,6 +37,9 @@ pub(super) struct Document<'a> {
     id: Option<String>,
     #[serde(flatten)]
     report: &'a Report,
+    /// Only for a change that can go live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_state: Option<OldState>,
     /// Set only by `build`.
     #[serde(skip_serializing_if = "Option::is_none")]
     provenance: Option<&'a Record>,
@@ -46,6 +50,7 @@ pub(super) fn document(compared: &Compared) -> Document<'_> {
         schema: 1,
         id: compared.id(),
         report: &compared.report,
+        old_state: compared.delta.as_ref().map(|_| compared.report.old_state()),
         provenance: compared.provenance.as_ref(),
     }
 }

@@ -187,13 +187,12 @@ fn vulnerability(own: &VulnerabilityView, has_gaps: bool, look: &Look) -> String
     for (evidence, count) in &own.evidence {
         page.prose(INDENT, "evidence:", Tone::Plain, &format!("{} {}", grouped(*count), evidence.words()));
     }
-    if let Some(count) = own.unconfirmed {
-        page.prose(
-            INDENT,
-            "evidence:",
-            Tone::Warn,
-            &format!("{} with an unconfirmed backport", grouped(count)),
-        );
+    for (count, what) in
+        [(own.unconfirmed, "an unconfirmed backport"), (own.unknown_state, "unknown old state")]
+    {
+        if let Some(count) = count {
+            page.prose(INDENT, "evidence:", Tone::Warn, &format!("{} with {what}", grouped(count)));
+        }
     }
     for next in &own.next {
         page.prose(INDENT, "next:   ", Tone::Strong, next);

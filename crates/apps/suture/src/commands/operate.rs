@@ -29,7 +29,8 @@ pub(super) fn run(
     let operated = operate(request, patch, &targets, stop, act);
     drop(progress);
     let operated = operated?;
-    let exit = outcomes::answer(&operated, &ordered(patch, request.goal), console)?;
+    let is_on = matches!(request.goal, Goal::Apply { dark: false } | Goal::Toggle { on: true });
+    let exit = outcomes::answer(&operated, &ordered(patch, request.goal), is_on, console)?;
     let reverted = operated
         .rows
         .iter()

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use suture_delta::old_state::OldState;
+use suture_delta::report::Report;
 use suture_host::Failure;
 use suture_host::engine::live::applied::OldCode;
 use suture_host::engine::live::operate::Operated;
@@ -50,6 +52,11 @@ struct Line<'a> {
     dropped: &'a [Replaced],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     old_code: &'a [OldCode],
+    /// Only for a delta that is on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_state: Option<OldState>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    doubt: Option<String>,
 }
 
 const INDENT: usize = 4;
@@ -68,14 +75,18 @@ fn nobody(parts: &[Part<'_>], processes: &str) -> String {
 }
 
 /// Prints the rows, and returns the worst exit code of all processes. No match is a success only if
-/// every process could be examined. `parts` is the requested patch.
+/// every process could be examined. `parts` is the requested patch, and `is_on` says that it was to go on.
 pub(super) fn answer(
     Operated { rows, unexamined }: &Operated,
     parts: &[Part<'_>],
+    is_on: bool,
     console: &Console,
 ) -> Result<Exit, Failure> {
+    let running = if is_on { parts } else { &[] };
     let nobody_at_all = nobody(parts, "running process");
-    console.answer(&document(rows, unexamined), |look| text(rows, unexamined, &nobody_at_all, look))?;
+    console.answer(&document(rows, unexamined, running), |look| {
+        text(rows, unexamined, running, &nobody_at_all, look)
+    })?;
     if unexamined.is_growing {
         let left = console.explain(&Failure::by_target(GROWING).why(GROWING_WHY).help(GROWING_HELP));
         return Ok(if Exit::of_rows(rows) == Exit::Failed { Exit::Failed } else { left });
@@ -100,16 +111,26 @@ pub(super) fn answer(
     Ok(Exit::of_rows(rows))
 }
 
-fn document<'a>(rows: &'a [Row], unexamined: &Unexamined) -> Document<'a> {
+/// The report of the delta that a process now runs.
+fn report<'a>(row: &Row, running: &[Part<'a>]) -> Option<&'a Report> {
+    running.iter().find_map(|part| match part {
+        Part::Delta(delta, id) if *id == row.patch && row.outcome.is_success() => Some(&delta.meta.report),
+        _ => None,
+    })
+}
+
+fn document<'a>(rows: &'a [Row], unexamined: &Unexamined, running: &[Part<'_>]) -> Document<'a> {
     Document {
         schema: 1,
-        results: rows.iter().map(line).collect(),
+        results: rows.iter().map(|row| line(row, report(row, running))).collect(),
         unexamined: unexamined.count,
         incomplete: unexamined.is_growing,
     }
 }
 
-fn line(row: &Row) -> Line<'_> {
+fn line<'a>(row: &'a Row, report: Option<&Report>) -> Line<'a> {
+    let doubt = report.and_then(Report::doubt);
+    let is_found = row.old_code.iter().any(|code| code.already_run.is_some());
     let refusal = match &row.outcome.end {
         End::Refused(refusal) => Some(refusal),
         _ => None,
@@ -133,10 +154,12 @@ fn line(row: &Row) -> Line<'_> {
         replaced: row.replaced.iter().map(|patch| patch.id.as_str()).collect(),
         dropped: &row.replaced,
         old_code: &row.old_code,
+        old_state: report.map(|_| OldState::of(is_found, doubt.is_some())),
+        doubt,
     }
 }
 
-fn text(rows: &[Row], unexamined: &Unexamined, nobody: &str, look: &Look) -> String {
+fn text(rows: &[Row], unexamined: &Unexamined, running: &[Part<'_>], nobody: &str, look: &Look) -> String {
     let mut page = Page::new(*look);
     if rows.is_empty() && unexamined.why.is_none() {
         page.line(nobody);
@@ -157,6 +180,11 @@ fn text(rows: &[Row], unexamined: &Unexamined, nobody: &str, look: &Look) -> Str
         reason(row, &mut page);
         old_code(row, &mut page);
     }
+    let mut others = rows.iter().filter(|row| row.old_code.is_empty());
+    if let Some(doubt) = others.find_map(|row| report(row, running)?.doubt()) {
+        page.heading("it is unknown whether results of the old code stay in use");
+        page.prose(INDENT, "why:", Tone::Warn, &doubt);
+    }
     dropped(rows, &mut page);
     page.finish()
 }
@@ -165,7 +193,7 @@ fn old_code(row: &Row, page: &mut Page) {
     if row.old_code.is_empty() {
         return;
     }
-    let (yet, help) = if row.old_code.iter().any(|code| code.already_run.is_some()) {
+    let (yet, help) = if row.old_code.iter().any(|code| code.already_run.is_some() && !code.in_loop) {
         ("", "restart it with the fixed build; the old build would run this code again before any patch")
     } else {
         (" yet", "close its old connections, or restart it; `suture ps` shows what remains")
@@ -274,7 +302,7 @@ mod tests {
 
     #[test]
     fn people_see_each_process_and_why_not() {
-        insta::assert_snapshot!(text(&rows(), &Unexamined::default(), "nobody", &Look::default()));
+        insta::assert_snapshot!(text(&rows(), &Unexamined::default(), &[], "nobody", &Look::default()));
     }
 
     #[test]
@@ -282,7 +310,7 @@ mod tests {
         let rows = rows();
         let mut unexamined = Unexamined::default();
         unexamined.extend([Refusal::Gone, Refusal::NotApplied].map(|why| explain(4715, &why)));
-        let document = document(&rows, &unexamined);
+        let document = document(&rows, &unexamined, &[]);
         insta::assert_snapshot!(serde_json::to_string_pretty(&document).unwrap());
     }
 

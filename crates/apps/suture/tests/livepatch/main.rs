@@ -51,6 +51,7 @@ mod step_out;
 mod support;
 mod surroundings;
 mod texts;
+mod three_answers;
 mod tls;
 mod toolchains;
 mod tools;

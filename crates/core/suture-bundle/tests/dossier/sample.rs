@@ -64,6 +64,7 @@ pub(crate) fn facts() -> Facts {
         memory_bytes: 4096,
         notes: vec![],
         already_run: vec![],
+        doubt: None,
     }
 }
 

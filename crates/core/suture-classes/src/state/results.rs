@@ -7,6 +7,7 @@ use suture_classfile::opcode::{GETFIELD, GETSTATIC, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Instruction, Method, shown};
 use suture_delta::RefusalCode::TypeLayoutChanged;
 use suture_delta::jvm::Fact;
+use suture_delta::old_state::doubt_note;
 
 use super::copies::is_recycled;
 use super::effects::{Analysis, Cause, Change, Effects, Root, Trace};
@@ -55,6 +56,8 @@ pub(super) struct Search<'p> {
     pub(super) placing: BTreeSet<Id<'p>>,
     /// The changed methods whose results a bound has kept from being followed to their end, each with the last method.
     unfinished: BTreeSet<(Id<'p>, Id<'p>)>,
+    /// The same for changed methods that only write to the objects of their callers.
+    unfinished_writes: BTreeSet<Id<'p>>,
     /// Whether verdicts were still being passed on in the last round.
     is_exhausted: bool,
     stored: BTreeSet<Stored<'p>>,
@@ -145,6 +148,8 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                 owners = [""].into();
             }
             let changes_values = changes_result || !effects.writes.is_empty();
+            let writers = effects.causes.iter().filter(|_| changes_values && !changes_result);
+            let writers: Vec<_> = writers.map(|cause| cause.method).collect();
             if (changes_values || effects.changes_check && depth < CHECK_DEPTH)
                 && analysis
                     .changed
@@ -155,8 +160,8 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
             {
                 let callers = callers(program, method);
                 let is_followed = above <= CALLER_DEPTH || changes_result && callers.len() <= FEW_CALLERS;
-                takers
-                    .push((causes.iter().map(|cause| (*cause, method)).collect::<Vec<_>>(), callers.clone()));
+                let results: Vec<_> = causes.iter().map(|cause| (*cause, method)).collect();
+                takers.push((results, writers, callers.clone()));
                 if causes.iter().any(|cause| passes_verdict(*cause, method)) {
                     let uses_it =
                         |caller: &&Id<'_>| passes_verdict(method, **caller) || may_store(program, **caller);
@@ -175,9 +180,11 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
         }
         pending = next.into_values().flatten().collect();
         search.is_exhausted = round == ROUNDS_MAX && !unbounded.is_empty();
-        let cut =
-            takers.into_iter().filter(|(_, callers)| round == ROUNDS_MAX || !callers.is_subset(&pending));
-        search.unfinished.extend(cut.flat_map(|(causes, _)| causes));
+        takers.retain(|(.., callers)| round == ROUNDS_MAX || !callers.is_subset(&pending));
+        for (results, writers, _) in takers {
+            search.unfinished.extend(results);
+            search.unfinished_writes.extend(writers);
+        }
     }
     search
 }
@@ -200,8 +207,14 @@ pub(super) fn describe(
         {
             findings.expose_if(vec![Fact::Initialised(shown(class))], &symbol, why);
         } else {
-            findings.notes.insert(format!("{symbol} {why}; rehearse with a probe on old objects"));
+            findings.notes.insert(doubt_note(&symbol, why));
         }
+    }
+    for [class, name, _] in &search.unfinished_writes {
+        findings.notes.insert(doubt_note(
+            &names::member(class, name),
+            "has too many callers to follow all that it writes",
+        ));
     }
     for &Stored { cause, ref holder, constructed, depth, by, field } in &search.stored {
         if field.is_some_and(|[class, name, _]| decision(findings.options, class, name).is_some()) {
@@ -254,7 +267,11 @@ pub(super) fn describe(
                 findings.refuse_if(facts, &symbol, &why);
             }
             _ if matches!(holder, Fact::Objects(_))
-                && field.is_some_and(|field| is_recycled(program, field)) => {}
+                && field.is_some_and(|field| is_recycled(program, field)) =>
+            {
+                let why = format!("sets up {state}{through}, which lasts until its object is recycled");
+                findings.notes.insert(doubt_note(&symbol, &why));
+            }
             (None, Some(hook)) => hook.take([cause[0], cause[1]], findings),
             (None, None) => findings.expose_if(facts, &symbol, &format!("sets up {state}{through}")),
         }

@@ -24,6 +24,7 @@ mod index;
 mod kept;
 mod lazy;
 mod library;
+mod loops;
 mod members;
 mod methods;
 mod outputs;
@@ -34,14 +35,17 @@ mod repairs;
 mod results;
 mod rounds;
 mod tracer;
+mod trail;
 mod values;
 mod variables;
 mod writes;
 
 use std::collections::BTreeSet;
 
+use suture_delta::old_state::doubt_note;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::AlreadyRun;
+use suture_text::page::listed;
 
 use super::never_returns::Lasting;
 use super::stale_pointers::is_reordered;
@@ -54,6 +58,7 @@ use phases::Phases;
 use program::Program;
 use repairs::{Hooks, may_repair};
 use results::{Change, Stale};
+use trail::Trail;
 
 /// Why an unchanged function is replaced.
 const BETWEEN: &str = "it calls functions that must change together";
@@ -61,8 +66,22 @@ const BETWEEN: &str = "it calls functions that must change together";
 #[derive(Default)]
 pub(super) struct OldState {
     pub(super) already_run: Vec<AlreadyRun>,
+    pub(super) in_loops: Vec<AlreadyRun>,
     pub(super) notes: Vec<String>,
     pub(super) refusals: Vec<Refusal>,
+}
+
+impl OldState {
+    /// Notes what is left to say of a function without a finding.
+    fn note_trail(&mut self, old: &Program<'_, '_>, id: EntityId, trail: &Trail, options: &Options) {
+        self.notes.extend(trail.doubt.as_ref().map(|why| doubt_note(&old.name(id), why)));
+        if !trail.loops.is_empty() {
+            let names: Vec<_> = trail.loops.keys().map(|function| old.name(*function)).collect();
+            let why = format!("makes values that a loop of {} carries", listed(&names, 3));
+            let run = AlreadyRun { function: old.name(id), why, loops: trail.code(old) };
+            options.list_old_results(run, &mut self.in_loops, &mut self.notes);
+        }
+    }
 }
 
 /// Examines the changed functions and the overwritten objects, and adds the callers to wait for to `changed`.
@@ -104,21 +123,27 @@ pub(super) fn compare(
         .iter()
         .map(|edit| (edit.old.function, edit.stale(&edits, !options.compatible_types.is_empty())));
     let objects = overwritten.iter().map(|(id, _)| (*id, results::copied(&phases, *id)));
+    let suspending = coroutines::suspending(&old);
     for (id, stale) in functions.chain(objects) {
-        let stale = stale.filter(|stale| !is_repaired(id, stale));
-        let maker = edits.iter().find(|edit| stale.is_some() && edit.old.function == id);
-        found.refusals.extend(maker.and_then(|maker| {
+        let trail = phases.trail.take();
+        // The patcher doesn't see the frames of a suspended coroutine.
+        let unseen = trail.loops.keys().copied().find(|function| suspending.contains(function));
+        let loops = if stale.is_none() && unseen.is_none() { trail.code(&old) } else { Vec::new() };
+        let stale = stale.or_else(|| Some(Stale::served_by(&old.name(trail.serving.or(unseen)?))));
+        if stale.is_none() {
+            found.note_trail(&old, id, &trail, options);
+        }
+        let Some(Stale { why, .. }) = stale.filter(|stale| !is_repaired(id, stale)) else { continue };
+        found.refusals.extend(edits.iter().find(|edit| edit.old.function == id).and_then(|maker| {
             variables::outgrown(maker, &edits).or_else(|| {
                 members::unset(maker, &edits, transient_users, !options.compatible_types.is_empty())
             })
         }));
-        if let Some(Stale { why, .. }) = stale {
-            options.list_old_results(
-                AlreadyRun { function: old.name(id), why },
-                &mut found.already_run,
-                &mut found.notes,
-            );
-        }
+        found
+            .notes
+            .extend(trail.doubt.filter(|_| !loops.is_empty()).map(|why| doubt_note(&old.name(id), &why)));
+        let run = AlreadyRun { function: old.name(id), why, loops };
+        options.list_old_results(run, &mut found.already_run, &mut found.notes);
     }
     let unconverted = || edits.iter().filter(|edit| !hooks.convert(edit));
     found.refusals.extend(unconverted().filter_map(hashes::check));
@@ -126,13 +151,10 @@ pub(super) fn compare(
     found.refusals.extend(unconverted().find_map(|writer| members::rescaled(writer, &edits)));
     let moved = overwritten.iter().filter(|pair| !old.is_variable(pair.0) && is_reordered(same, **pair));
     found.refusals.extend(moved.filter_map(|(id, _)| variables::moved(&old, *id)));
-    let suspending = coroutines::suspending(&old);
-    found.already_run.extend(edits.iter().filter(|edit| suspending.contains(&edit.old.function)).map(
-        |edit| AlreadyRun {
-            function: old.name(edit.old.function),
-            why: "may be suspended in a coroutine, which resumes in the old code".to_owned(),
-        },
-    ));
+    for edit in edits.iter().filter(|edit| suspending.contains(&edit.old.function)) {
+        let why = "may be suspended in a coroutine, which resumes in the old code";
+        found.already_run.push(AlreadyRun::new(old.name(edit.old.function), why));
+    }
     found.refusals.extend(new_variables(same, &old, &new, &hooks.prepared, options));
     let converted = hooked.intersection(&hooks.reverted).filter_map(|id| to_old(*id)).collect();
     for id in variables::renumbered(&edits).difference(&converted) {

@@ -1,6 +1,7 @@
 //! The parts of a report.
 
 use super::brief::brief;
+use suture_delta::old_state::doubt_in;
 use suture_delta::refusal::Refusal;
 use suture_delta::report::{DataChange, FunctionRef, Impact, Readers, Report, Unmatched, Verdict};
 use suture_text::page::{Cell, Column, INDENT, Page, Tone, counted, grouped, listed};
@@ -22,6 +23,26 @@ pub(super) fn verdict(report: &Report, text: &mut Page) {
     }
     if report.verdict == Verdict::Hot && !report.already_run.is_empty() {
         already_run(report, text);
+    }
+    if report.verdict == Verdict::Hot {
+        doubts(report, text);
+    }
+}
+
+fn doubts(report: &Report, text: &mut Page) {
+    if !report.in_loops.is_empty() {
+        text.heading("a process is not protected while a thread from before the patch is in these loops");
+    }
+    for code in &report.in_loops {
+        text.prose(INDENT, "·", Tone::Warn, &format!("{} {}", brief(&code.function), code.why));
+    }
+    let all: Vec<_> = report.notes.iter().filter_map(|note| doubt_in(note)).collect();
+    if !all.is_empty() {
+        text.heading("it is unknown whether results of the old code stay in use");
+        for doubt in all {
+            text.prose(INDENT, "·", Tone::Warn, doubt);
+        }
+        text.prose(INDENT, "help:", Tone::Good, "review these, or rehearse the patch with a probe");
     }
 }
 
@@ -196,6 +217,7 @@ pub(super) fn critical(report: &Report, text: &mut Page) {
 }
 
 pub(super) fn notes(notes: &[String], text: &mut Page) {
+    let notes: Vec<_> = notes.iter().filter(|note| doubt_in(note).is_none()).collect();
     if notes.is_empty() {
         return;
     }

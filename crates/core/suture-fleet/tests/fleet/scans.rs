@@ -199,6 +199,17 @@ fn a_patch_closes_only_what_was_built_and_only_where_it_runs() {
 }
 
 #[test]
+fn a_process_with_unknown_old_state_counts_as_patched_and_shows_the_doubt() {
+    for (answer, expected) in [("unknown", Some(1)), ("none-found", None)] {
+        let mut world = scanned(&[]);
+        upload(&mut world, scan_of(&["old"], &[("CVE-1", "", fixable())]));
+        add_bundle(&mut world, &format!("f=1 CVE-1 state={answer}"));
+        world.report("a", patched).unwrap();
+        assert_eq!((counts(&world, "CVE-1"), one(&world, "CVE-1").unknown_state), ([1, 0, 1, 0], expected));
+    }
+}
+
+#[test]
 fn an_unconfirmed_port_is_counted_and_a_stale_one_closes_nothing() {
     let scan = scan_of(&["old"], &["CVE-1", "CVE-2"].map(|id| (id, "", fixable())));
     let mut world = scanned(&[]);

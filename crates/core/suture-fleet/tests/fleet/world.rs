@@ -181,6 +181,7 @@ impl World {
             match word.split_once('=') {
                 Some(("open", id)) => _ = fix.left_open.insert(id.into()),
                 Some(("unconfirmed", id)) => _ = fix.unconfirmed.insert(id.into()),
+                Some(("state", answer)) => fix.has_unknown_state = answer == "unknown",
                 Some(("program", name)) => part.program = Some(name.into()),
                 Some(("kind", kind)) => fix.has_only_jars = kind == "jar",
                 Some(("base", base)) => part.bases.push(base.into()),

@@ -2,6 +2,7 @@
 
 mod arithmetic;
 mod branches;
+mod kinds;
 mod owners;
 mod rounds;
 
@@ -9,8 +10,10 @@ use std::collections::VecDeque;
 
 use rustc_hash::FxHashSet;
 
+pub(crate) use self::kinds::{is_parser, is_plain};
+use self::kinds::{is_piece, is_transformed};
 use super::body::Origin;
-use super::{Analysis, Input, Output, Sink, passing, reach};
+use super::{Analysis, Output, Sink, passing, reach};
 use crate::arch::{Action, PASSED, Place};
 use crate::link_map::Id;
 use crate::names;
@@ -19,7 +22,7 @@ use crate::names;
 const DISTANCE_MAX: usize = 5;
 /// How many of those may be nested calls.
 const DESCENT_MAX: usize = 2;
-const BYTES: &str = "[]uint8";
+const TOO_FAR: &str = "spread too far to follow";
 /// Methods of the standard library that keep their arguments in their receiver.
 const KEEPING: [&str; 10] = [
     "Store",
@@ -260,6 +263,9 @@ impl<'a, 'd> Search<'a, 'd> {
         let (analysis, body) = (self.analysis, self.analysis.body(context.function));
         let Some((callee, name)) = body.targets[at] else {
             let callees = self.dispatches(context).then(|| analysis.callees((context.function, at)));
+            if callees.is_none() && context.change == Change::Computed {
+                self.give_up("go to an unknown callee", context.function);
+            }
             for callee in callees.into_iter().flatten().filter(|id| !names::is_standard(analysis.name(*id))) {
                 if passing::places(analysis.program, callee, false).contains(&place) {
                     self.enter(context, at, callee, place);
@@ -278,7 +284,7 @@ impl<'a, 'd> Search<'a, 'd> {
             if near.into_iter().any(|id| !analysis.serving(id).is_empty()) {
                 self.keep(context, at, Keeper::Function(context.function));
             } else if context.change == Change::Computed {
-                self.give_up();
+                self.give_up("go to another goroutine", context.function);
             }
         } else if names::sends(name) {
             self.sent(context, at, place);
@@ -302,7 +308,7 @@ impl<'a, 'd> Search<'a, 'd> {
             {
                 self.add(context, Lead::Behind(at, destination));
             } else {
-                self.give_up();
+                self.give_up("are stored by reflection", context.function);
             }
         } else if names::is_standard(name)
             && names::package(name) != names::package(analysis.name(context.function))
@@ -329,18 +335,21 @@ impl<'a, 'd> Search<'a, 'd> {
         let [start, here] = [self.start, function].map(|id| self.analysis.name(id));
         let is_home = !names::is_standard(start) && names::package(start) == names::package(here);
         if !is_home {
-            self.give_up();
+            self.give_up(TOO_FAR, function);
         }
         is_home
     }
 
-    fn give_up(&self) {
-        self.analysis.unfinished.borrow_mut().insert(self.analysis.name(self.start));
+    /// Notes that the trail ends in a function, for a reason that follows "makes values that".
+    fn give_up(&self, why: &str, function: Id) {
+        let mut all = self.analysis.unfinished.borrow_mut();
+        all.entry(self.analysis.name(self.start))
+            .or_insert_with(|| format!("makes values that {why} in {}", self.analysis.name(function)));
     }
 
     fn enter(&mut self, context: &Context, at: usize, callee: Id, place: Place) {
         if !context.is_unlimited() && context.calls.len() >= DESCENT_MAX {
-            self.give_up();
+            self.give_up(TOO_FAR, context.function);
         } else if context.is_unlimited() || context.distance < DISTANCE_MAX || self.goes_on_in(callee) {
             let calls = [&context.calls[..], &[(context.function, at)]].concat();
             let inner = Context { function: callee, calls, distance: context.distance + 1, ..*context };
@@ -390,6 +399,8 @@ impl<'a, 'd> Search<'a, 'd> {
         if self.dispatches(context) || is_computed && context.distance == 0 {
             sites.extend(analysis.interface_calls(context.function));
             sites.extend(analysis.reflected_calls(context.function));
+        } else if is_computed && analysis.is_called_indirectly(context.function) {
+            self.give_up("return to unknown callers", context.function);
         }
         let calls =
             sites.into_iter().filter(|(id, at)| self.analysis.body(*id).steps[*at].action == Action::Call);
@@ -458,36 +469,4 @@ fn reflected_destination(function: &str, place: Place) -> Option<Place> {
     } else {
         (function.starts_with("reflect.Value.Set") || function == "reflect.Copy").then_some(PASSED[1])
     }
-}
-
-/// Whether an output is what other functions, or the standard library, make of a parameter. Most such values are parsed input.
-fn is_transformed(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
-    let is_call = |input: &Input<'_>| matches!(input, Input::Symbol(name) if !names::is_runtime(name) && analysis.program.find(name, false).is_some_and(|id| analysis.is_function(id)));
-    output.inputs.iter().any(|input| matches!(input, Input::Parameter(_)))
-        && (names::is_standard(analysis.name(function)) || output.inputs.iter().any(is_call))
-}
-
-/// Whether an output is a truth value or a number that a function outside the standard library returns.
-pub(crate) fn is_plain(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
-    let is_scalar = |kind: &str| {
-        ["bool", "int", "uint", "float", "time.Duration"].contains(&kind.trim_end_matches(char::is_numeric))
-    };
-    let results = || passing::typed(analysis.program, function, true);
-    !names::is_standard(analysis.name(function))
-        && matches!(output.sink, Sink::Result(place) if results().iter().any(|(own, kind)| *own == place && is_scalar(kind)))
-}
-
-/// Whether an output is a token or the unread rest of a parser.
-fn is_piece(analysis: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
-    let Sink::Result(place) = output.sink else { return false };
-    let results = passing::typed(analysis.program, function, true);
-    is_parser(analysis, function)
-        && [BYTES, "string"].into_iter().any(|kind| results.contains(&(place, kind)))
-}
-
-/// Whether a function takes bytes and returns some of them.
-pub(crate) fn is_parser(analysis: &Analysis<'_, '_>, function: Id) -> bool {
-    [false, true].into_iter().all(|is_result| {
-        passing::typed(analysis.program, function, is_result).iter().any(|(_, kind)| *kind == BYTES)
-    })
 }

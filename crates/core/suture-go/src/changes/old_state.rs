@@ -1,6 +1,7 @@
 //! Finds the changed functions that a process has already run, and whose results are still in use.
 
 use suture_delta::go::OldCode;
+use suture_delta::old_state::doubt_note;
 use suture_delta::report::AlreadyRun;
 
 use super::edits::{Edit, Edits};
@@ -31,20 +32,15 @@ pub(super) fn find(
         let why = format!("has used {} at startup", old.name(*variable));
         found.extend(old.sites(*variable).into_iter().find(is_early).map(|(function, _)| (function, why)));
     }
-    let others = found.into_iter().map(|(id, why)| AlreadyRun { function: old.name(id).to_owned(), why });
+    let others = found.into_iter().map(|(id, why)| AlreadyRun::new(old.name(id), why));
     of_edits(edits, &counted).into_iter().chain(others).collect()
 }
 
-/// Tells the reviewer for which other functions [`find`] has reached a limit of its search.
-pub(super) fn unfinished(edits: &Edits<'_, '_>, found: &[AlreadyRun]) -> Option<String> {
-    let mut all = edits.sides[0].unfinished.take();
-    all.retain(|name| found.iter().all(|run| run.function != *name));
-    (!all.is_empty()).then(|| {
-        format!(
-            "check that no cache or setting keeps old results of these functions, which spread too far to follow: {}",
-            Vec::from_iter(all).join(", ")
-        )
-    })
+/// A note for each other function whose results the search has not followed to their end.
+pub(super) fn doubts(edits: &Edits<'_, '_>, found: &[AlreadyRun]) -> Vec<String> {
+    let all = edits.sides[0].unfinished.take().into_iter();
+    let others = all.filter(|(name, _)| found.iter().all(|run| run.function != *name));
+    others.map(|(name, why)| doubt_note(name, &why)).collect()
 }
 
 /// The process shows the closures in `counted`.
@@ -53,7 +49,7 @@ pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id]) -> Vec<AlreadyRun>
     edits
         .all
         .iter()
-        .filter_map(|edit| Some(AlreadyRun { why: why(edits, edit, counted)?, function: name(edit) }))
+        .filter_map(|edit| Some(AlreadyRun::new(name(edit), why(edits, edit, counted)?)))
         .collect()
 }
 

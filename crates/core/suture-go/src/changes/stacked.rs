@@ -49,6 +49,9 @@ impl Changes<'_, '_> {
         let counted: Vec<_> =
             running.iter().filter(|function| function.is_counted).map(|function| function.id).collect();
         let already_run = old_state::of_edits(&edits, &counted);
+        let mut doubts = old_state::doubts(&edits, &already_run);
+        doubts.retain(|note| !self.notes.contains(note));
+        self.notes.extend(doubts);
 
         let [earlier, later] = mixed.awaited;
         let (mut awaited, mut in_old) = (Vec::new(), BTreeMap::<Id, Wait>::new());

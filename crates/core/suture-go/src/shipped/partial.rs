@@ -5,10 +5,11 @@
 use std::collections::BTreeSet;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use suture_delta::old_state::UNKNOWN_CALLERS;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_elf::SymbolKind;
 
-use super::{Shipped, UNKNOWN_CALLERS, revival};
+use super::{Shipped, revival};
 use crate::changes::{Changes, RESTART};
 use crate::link_map::{Id, Kind};
 use crate::names;

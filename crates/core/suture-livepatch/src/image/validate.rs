@@ -54,6 +54,15 @@ pub(super) fn check(record: &Record, base: u64) -> Result<(), &'static str> {
                 .all(|start| is_in(Range { start: *start, end: start.saturating_add(POINT_LEN) }, *image)),
             "its point of activation is outside it",
         ),
+        (
+            record.loops.iter().all(|own| {
+                is_in(
+                    Range { start: own.table, end: own.table.saturating_add(super::FRAME_TABLE_LEN) },
+                    *image,
+                )
+            }),
+            "its table of frames is outside it",
+        ),
         (record.go.as_ref().is_none_or(|go| is_module(go, *image)), "its module for Go is invalid"),
     ];
     checks.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, what)| Err(what))

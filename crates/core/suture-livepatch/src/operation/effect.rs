@@ -3,6 +3,7 @@
 use suture_delta::model::Range;
 
 use crate::go::GoSwitch;
+use crate::image::Loops;
 use crate::install::Installation;
 use crate::outcome::{Fault, Outcome, Refusal};
 use crate::switch::Write;
@@ -58,6 +59,8 @@ pub struct Commit {
     pub writes: Vec<Write>,
     /// For a Go program: the patches that are switched on, which its runtime must know before.
     pub go: Option<Vec<GoSwitch>>,
+    /// The loops of the patches that are switched on, whose frames are listed before the writes.
+    pub loops: Vec<Loops>,
 }
 
 /// The bytes that a patch site may hold before it is written.

@@ -261,6 +261,7 @@ pub(crate) fn record(sites: u64, hooks: RecordedHooks) -> Record {
         go: None,
         points: Vec::new(),
         already_run: Vec::new(),
+        loops: None,
         functions: Vec::new(),
     }
 }

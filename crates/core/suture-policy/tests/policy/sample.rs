@@ -65,6 +65,7 @@ pub(crate) fn patch() -> PatchFacts {
         critical: 0,
         unmatched: 0,
         unconfirmed: 0,
+        unknown_state: false,
         layouts: 0,
         hooks: false,
         encrypted: false,

@@ -25,8 +25,10 @@ pub struct Fix {
     pub vulnerabilities: BTreeSet<String>,
     /// What was built, if `fix` or `propose` made it.
     pub record: Option<Record>,
-    /// What its analysis could not check.
-    pub doubt: Option<&'static str>,
+    /// Why it is unknown whether results of the old code stay in use.
+    pub doubt: Option<String>,
+    /// Whether it was made from only some packages of a Go program.
+    pub is_partial: bool,
     probed: Probed,
 }
 
@@ -141,7 +143,8 @@ impl Fix {
             deltas: deltas.collect(),
             vulnerabilities,
             record,
-            doubt: patch.facts().find_map(|facts| crate::comparison::doubt(&facts.notes)),
+            doubt: patch.doubt(),
+            is_partial: patch.facts().any(|facts| crate::comparison::is_partial(&facts.notes)),
             probed: probed(file, patch.digest).unwrap_or_default(),
         })
     }

@@ -21,8 +21,8 @@ impl Executor<'_, '_> {
         if switch.is_registered(&self.target.memory) {
             return Input::Switched { pause_us: 0 };
         }
-        let (forbidden, entries, expected, writes) = Default::default();
-        self.commit(&Commit { forbidden, entries, expected, writes, go: Some(vec![switch.clone()]) })
+        let (forbidden, entries, expected, writes, loops) = Default::default();
+        self.commit(&Commit { forbidden, entries, expected, writes, loops, go: Some(vec![switch.clone()]) })
     }
 
     pub(super) fn run_on_goroutine(

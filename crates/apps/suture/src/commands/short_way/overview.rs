@@ -239,8 +239,8 @@ pub(super) fn page(
     let (mut rest, rows) = (Page::new(*look), &survey.report.verdicts);
     let asked = if args.dry_run { survey.named() } else { Vec::new() };
     let processes: BTreeSet<_> = rows.iter().map(|row| row.process.clone()).collect();
-    if let Some(doubt) = rows.iter().find_map(|row| row.doubt) {
-        rest.prose(0, "*", Tone::Warn, doubt);
+    if let Some(doubt) = rows.iter().find_map(|row| row.doubt.as_ref()) {
+        rest.prose(0, "*", Tone::Warn, &format!("old state is unknown: {doubt}"));
     }
     hazards(&mut rest, survey);
     installs(&mut rest, planned);

@@ -190,7 +190,7 @@ fn flows(version: &str) {
     ];
     let (_, built) = changed(version, FLOWS, "");
     assert_eq!(listed(&built, "already_run", &["function", "why"]), expected, "{version}");
-    assert!(built.json["notes"].to_string().contains("too far to follow: main.undecided"), "{built:?}");
+    assert!(built.json["notes"].to_string().contains("old state is unknown: main.undecided"), "{built:?}");
 }
 
 #[test]

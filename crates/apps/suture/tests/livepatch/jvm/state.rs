@@ -144,14 +144,14 @@ class Request {
 "#;
 
 #[test]
-#[should_panic(expected = "a known miss")]
-fn a_result_in_an_object_that_is_never_recycled_is_found() {
+fn a_result_in_an_object_that_may_never_be_recycled_is_unknown() {
     let pair = jars(&POOLED_MAP.replace("POOL.recycle();", "").replace("RESET", "attributes.clear();"), 8);
     pair.diff();
     let mut target = start(INSTALLED, &pair.old, &[]);
     assert_eq!(target.ask("a"), "aold");
-    let exit = pair.operate(&["apply"], &target, &[]).exit;
-    assert!(exit == Some(6) || target.ask("a") == "anew", "a known miss");
+    let applied = pair.operate(&["apply"], &target, &[]);
+    assert!(applied.exit == Some(0) && applied.json["results"][0]["old_state"] == "unknown", "{applied:?}");
+    assert_eq!(target.ask("a"), "aold");
 }
 
 #[test]

@@ -255,10 +255,33 @@ impl<'d> Graph<'d> {
 
     /// The outermost loops.
     pub(super) fn loops(&self) -> Vec<BTreeSet<Site>> {
-        let edges =
-            self.next.iter().enumerate().flat_map(|(from, next)| next.iter().map(move |to| (from, *to)));
-        let cycles = kosaraju_scc(&DiGraph::<(), (), usize>::from_edges(edges)).into_iter();
-        cycles
+        Self::cycles(self.edges())
+    }
+
+    /// The loops around an instruction from the outermost on, each with the instructions at which it is entered.
+    pub(super) fn loops_around(&self, site: Site) -> Vec<(BTreeSet<Site>, BTreeSet<Site>)> {
+        let mut found: Vec<(BTreeSet<_>, BTreeSet<_>)> = Vec::new();
+        loop {
+            let inner = self.edges().filter(|(from, to)| {
+                found.last().is_none_or(|(body, heads)| body.contains(from) && !heads.contains(to))
+            });
+            let body = Self::cycles(inner).into_iter().find(|body| body.contains(&site)).unwrap_or_default();
+            let entered = self.edges().filter(|(from, _)| !body.contains(from)).map(|(_, to)| to);
+            let heads: BTreeSet<_> = entered.chain([self.entry]).filter(|to| body.contains(to)).collect();
+            if heads.is_empty() {
+                return found;
+            }
+            found.push((body, heads));
+        }
+    }
+
+    fn edges(&self) -> impl Iterator<Item = (Site, Site)> {
+        self.next.iter().enumerate().flat_map(|(from, next)| next.iter().map(move |to| (from, *to)))
+    }
+
+    fn cycles(edges: impl Iterator<Item = (Site, Site)>) -> Vec<BTreeSet<Site>> {
+        kosaraju_scc(&DiGraph::<(), (), usize>::from_edges(edges))
+            .into_iter()
             .filter(|cycle| cycle.len() > 1)
             .map(|cycle| cycle.iter().map(|node| node.index()).collect())
             .collect()

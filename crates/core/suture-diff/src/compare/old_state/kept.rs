@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use super::arguments::{Escape, stored_by_call};
 use super::graph::Site;
+use super::loops::{COPY_LEN, Kept, Round, in_older_object};
 use super::phases::{Paths, Phase, Phases};
 use super::program::{Program, Wait};
-use super::rounds::{COPY_LEN, is_carried, is_served};
+use super::rounds::carried;
+use super::tracer::SOURCES_MAX;
 use super::values::{Place, Source, Store};
 use super::{async_main, callbacks};
 use crate::names;
@@ -69,6 +71,27 @@ impl<'a, 'd> Search<'a, 'd> {
         Self { is_default: true, ..Self::new(phases) }
     }
 
+    /// Notes that the trail ends in a function, for a reason that follows "makes values that".
+    fn give_up(&self, why: &str, function: EntityId) {
+        let text = || format!("makes values that {why} in {}", self.program.name(function));
+        self.phases.trail.borrow_mut().doubt.get_or_insert_with(text);
+    }
+
+    /// Notes a loop whose frames keep the value. The search goes on unless the value outlasts them.
+    fn note(&self, function: EntityId, kept: Kept) -> Option<Holder> {
+        let mut trail = self.phases.trail.borrow_mut();
+        let sites = match kept {
+            Kept::Beyond => return Some(Holder::Frame(function)),
+            Kept::Served => {
+                trail.serving.get_or_insert(function);
+                (0..self.program.graph(function).code.len()).collect()
+            }
+            Kept::While(sites) => sites,
+        };
+        trail.loops.entry(function).or_default().extend(sites);
+        None
+    }
+
     /// The holder of the object that the call at `site` allocates.
     pub(super) fn of_allocation(&mut self, function: EntityId, site: Site, depth: u32) -> Option<Holder> {
         if !self.objects.insert((function, site)) {
@@ -111,6 +134,12 @@ impl<'a, 'd> Search<'a, 'd> {
         {
             return Some(Holder::Unknown);
         }
+        let is_hidden = indirect.peek().is_none() && callbacks::is_callback(program, function);
+        if (is_hidden || program.is_exported(function))
+            && self.phases.of(function, Paths::All) != Some(Phase::Main)
+        {
+            self.give_up("return to unknown callers", function);
+        }
         let depth = depth + 1;
         let found = direct.chain(indirect).find_map(|(caller, site)| match exit {
             Exit::Result => {
@@ -152,19 +181,25 @@ impl<'a, 'd> Search<'a, 'd> {
                 && pointer.iter().any(|source| matches!(source, Source::Address((id, _)) if *id == variable));
             let counts = product == Product::Object
                 || product == Product::Setting
-                    && (is_element || callbacks::runs_early(self.phases, function))
-                || (product != Product::Answer || depth <= ANSWER_CALLERS_MAX)
-                    && self.phases.at(function, site, Paths::Any).is_some();
-            if counts {
-                return Some(Holder::Variable(variable));
+                    && (is_element || callbacks::runs_early(self.phases, function));
+            if counts || self.phases.at(function, site, Paths::Any).is_some() {
+                if counts || product != Product::Answer || depth <= ANSWER_CALLERS_MAX {
+                    return Some(Holder::Variable(variable));
+                }
+                self.give_up("may be stored at startup", function);
             }
         }
-        let is_copied = |source: &Source| matches!(source, Source::Frame(start) if is_carried(program, function, site, Some((*start, offset))));
-        if self.lasts_in(function, product)
-            && (product == Product::Object && is_served(program, function, site, pointer, offset)
-                || pointer.iter().any(is_copied))
-        {
-            return Some(Holder::Frame(function));
+        if self.lasts_in(function, product) {
+            let copied = pointer.iter().filter_map(|source| match source {
+                Source::Frame(start) => carried(program, function, site, Some((*start, offset))),
+                _ => None,
+            });
+            let older = (product == Product::Object)
+                .then(|| in_older_object(program, function, site, (pointer, offset)));
+            let found = older.flatten().into_iter().chain(copied).find_map(|kept| self.note(function, kept));
+            if found.is_some() {
+                return found;
+            }
         }
         // A callee has looked the pointer up, or has written it to the stack, as `epoll_wait` does.
         let is_traced = |source: &Source| match source {
@@ -261,13 +296,20 @@ impl<'a, 'd> Search<'a, 'd> {
         {
             for number in (0..call.arguments.len()).filter(|number| call.arguments[*number].iter().any(is_it))
             {
-                let serves = |sites: &BTreeSet<Site>| {
-                    sites.contains(site)
-                        && !sites.contains(&origin)
-                        && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
-                };
-                if !self.phases.vacated.contains(&function) && program.loops(function).iter().any(serves)
-                    || program.callee(function, *site) == "pthread_create" && number == 3
+                let is_looped = |sites: &BTreeSet<Site>| sites.contains(site) && !sites.contains(&origin);
+                if !self.phases.vacated.contains(&function) && program.loops(function).iter().any(is_looped) {
+                    let round =
+                        Round::all(program, function, origin).into_iter().find(|own| is_looped(&own.sites));
+                    round.and_then(|own| {
+                        self.note(function, own.keeps(&program.graph(function), origin, false))
+                    });
+                }
+                let is_unknown = program.graph(function).calls.get(site) == Some(&None)
+                    || program.is_foreign(program.callee(function, *site));
+                if is_unknown {
+                    self.give_up("go to an unknown callee", function);
+                }
+                if program.callee(function, *site) == "pthread_create" && number == 3
                     || self.phases.at(function, *site, Paths::All) == Some(Phase::Main)
                         && program.waits(function, *site, Wait::EventOrInput)
                 {
@@ -281,9 +323,14 @@ impl<'a, 'd> Search<'a, 'd> {
         }
         if self.lasts_in(function, product)
             && is_it(&Source::Result(origin))
-            && is_carried(program, function, origin, None)
+            && let Some(found) =
+                carried(program, function, origin, None).and_then(|kept| self.note(function, kept))
         {
-            return Some(Holder::Frame(function));
+            return Some(found);
+        }
+        let is_cut = |value: &[Source]| value.len() >= SOURCES_MAX && !value.iter().any(is_it);
+        if values.stores.iter().any(|store| after[store.site] && is_cut(&store.value)) {
+            self.give_up("mix with too many others to follow", function);
         }
         let is_returned = values.returned.iter().any(is_it) && program.has_result(function);
         if is_returned {

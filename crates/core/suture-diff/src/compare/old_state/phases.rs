@@ -42,6 +42,8 @@ pub(super) struct Phases<'a, 'd> {
     pub(super) program: &'a Program<'a, 'd>,
     /// The users of transient types that have no frames at the switch, so that their loops keep nothing.
     pub(super) vacated: BTreeSet<EntityId>,
+    /// What the searches have met since this was last taken.
+    pub(super) trail: std::cell::RefCell<super::trail::Trail>,
     /// Whether the process has a guard or an initialiser already. One that the patch adds has yet to run.
     is_live: &'a dyn Fn(EntityId) -> bool,
     first: Vec<EntityId>,
@@ -57,6 +59,7 @@ impl<'a, 'd> Phases<'a, 'd> {
         Self {
             program,
             vacated: BTreeSet::new(),
+            trail: std::cell::RefCell::default(),
             is_live,
             first,
             known: Memo::new(),

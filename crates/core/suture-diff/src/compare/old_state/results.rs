@@ -24,6 +24,15 @@ pub(super) struct Stale {
     pub(super) variables: BTreeSet<EntityId>,
 }
 
+impl Stale {
+    pub(super) fn served_by(function: &str) -> Self {
+        Self {
+            why: format!("makes values that {function} keeps while it serves"),
+            variables: BTreeSet::new(),
+        }
+    }
+}
+
 /// A changed function. The phases are those of the old build.
 pub(super) struct Change<'a, 'd> {
     pub(super) phases: &'a Phases<'a, 'd>,
@@ -57,9 +66,7 @@ impl Change<'_, '_> {
         let name = |id| self.old.program.name(id);
         let (why, variable) = match holder {
             Some(Holder::Variable(id)) => (format!("makes values that are kept in {}", name(id)), Some(id)),
-            Some(Holder::Frame(id)) => {
-                (format!("makes values that {} keeps while it serves", name(id)), None)
-            }
+            Some(Holder::Frame(id)) => return Some(Stale::served_by(&name(id))),
             Some(Holder::Unknown) => ("makes values that its callers may keep".to_owned(), None),
             None if initialises => ("sets a member that has no such value in live objects".to_owned(), None),
             None => return None,

@@ -1,6 +1,6 @@
-//! Finds values that a serving loop keeps in its own variables, such as the rights of its connection.
+//! Finds values that a loop keeps in its own variables, such as the rights of its connection.
 
-use std::cell::LazyCell;
+use std::cell::{Cell, LazyCell};
 use std::collections::BTreeSet;
 
 use iced_x86::{Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
@@ -12,14 +12,12 @@ use super::calls::CallSite;
 use super::conventions::FLOATS;
 use super::graph::Site;
 use super::library;
-use super::program::{Program, Wait};
+use super::loops::{COPY_LEN, Kept, Round, is_argument, is_older};
+use super::program::Program;
 use super::values::Source;
 use crate::dataflow::{reads, writes};
-use crate::names;
 use crate::side::EntityId;
 
-/// How far a slot may be from a changed member and still be copied with it, in bytes.
-pub(super) const COPY_LEN: i64 = 16;
 /// The registers that a call preserves (psABI x86-64, 3.2.1).
 const PRESERVED: [Register; 6] =
     [Register::RBX, Register::RBP, Register::R12, Register::R13, Register::R14, Register::R15];
@@ -46,80 +44,20 @@ struct History {
     has_returned: bool,
 }
 
-/// Whether `site` is in a loop that waits for input, and the object behind the pointer is older than that loop.
-pub(super) fn is_served(
-    program: &Program<'_, '_>,
-    function: EntityId,
-    site: Site,
-    pointer: &[Source],
-    offset: i64,
-) -> bool {
-    let (graph, values) = (program.graph(function), program.values(function));
-    let is_older = |source: &Source, sites: &BTreeSet<Site>| {
-        let Source::Frame(start) = *source else { return matches!(source, Source::Argument(_)) };
-        let is_member = |slot: i64| (0..COPY_LEN).contains(&start.wrapping_add(offset).wrapping_sub(slot));
-        let slots = values.slots.iter().filter(|(_, slot)| *slot >= start && is_member(*slot));
-        let stores = values.stores.iter().filter(|store| store.base.contains(source));
-        let calls = values.calls.iter().filter(|(_, call)| call.arguments[0].contains(source));
-        let mut writers =
-            slots.map(|(at, _)| *at).chain(stores.map(|store| store.site)).chain(calls.map(|(at, _)| *at));
-        writers.any(|writer| !sites.contains(&writer) && graph.after(writer)[site])
-            && !is_temporary(program, function, site, start)
-    };
-    program.loops(function).iter().any(|sites| {
-        sites.contains(&site)
-            && sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput))
-            && pointer.iter().any(|source| is_older(source, sites))
-    })
-}
-
-/// Whether a call of Rust returns its result at `start` in the frame, and that is dropped before the next wait.
-/// Earlier writers then only share the slot.
-fn is_temporary(program: &Program<'_, '_>, function: EntityId, site: Site, start: i64) -> bool {
-    let values = program.values(function);
-    let Some(call) = values.calls.get(&site).filter(|call| call.arguments[0] == [Source::Frame(start)])
-    else {
-        return false;
-    };
-    let pointed = call
-        .pointer
-        .iter()
-        .filter_map(|source| if let Source::Address((id, 0)) = source { Some(*id) } else { None });
-    let callees = program.local_callee(function, site).into_iter().chain(pointed);
-    let mut lens = callees
-        .filter(|id| names::is_rust(program.side.entity(*id).name))
-        .filter_map(|id| program.aggregate_result_len(id));
-    let Some(len) = lens.find(|len| *len > 16) else { return false };
-    let is_part = |source: &Source| matches!(source, Source::Frame(slot) | Source::Slot(slot) if (start..start.saturating_add_unsigned(len)).contains(slot));
-    // The way out of the loop drops what it has kept, so the drop must be in the loop.
-    let round = program
-        .graph(function)
-        .reach(site, &|from, _| from == site || !program.waits(function, from, Wait::EventOrInput));
-    values.calls.iter().any(|(at, call)| {
-        round[*at]
-            && library::frees(program.callee(function, *at))
-            && call.arguments[0].iter().any(is_part)
-            && program.graph(function).after(*at)[site]
-    })
-}
-
-/// Whether a loop uses a value of the call at `origin` for a later request.
+/// How long a loop keeps a value of the call at `origin`, if it uses that for a later request.
 /// The value is its result, or else it is at an offset of the `output` that starts at a slot.
-pub(super) fn is_carried(
+pub(super) fn carried(
     program: &Program<'_, '_>,
     function: EntityId,
     origin: Site,
     output: Option<(i64, i64)>,
-) -> bool {
-    let (graph, loops) = (program.graph(function), program.loops(function));
-    let is_wait = |site: &Site| {
-        loops.iter().any(|sites| sites.contains(site)) && program.waits(function, *site, Wait::EventOrInput)
-    };
-    let waits: BTreeSet<_> = graph.calls.keys().copied().filter(is_wait).collect();
-    loops.iter().filter(|round| !round.is_disjoint(&waits)).any(|round| {
+) -> Option<Kept> {
+    let graph = program.graph(function);
+    Round::all(program, function, origin).iter().find_map(|own @ Round { sites: round, waits, .. }| {
         let without = graph.reach(graph.entry, &|from, _| from != origin || !round.contains(&origin));
-        let (waits, branches, info) = (&waits & round, Vec::new(), InstructionInfoFactory::new());
-        Walk { program, function, origin, round, waits, without, branches, info }.is_carried(output)
+        let (branches, info, is_lent) = (Vec::new(), InstructionInfoFactory::new(), Cell::new(false));
+        let mut walk = Walk { program, function, origin, round, waits, without, branches, info, is_lent };
+        walk.is_carried(output).then(|| own.keeps(&graph, origin, walk.is_lent.get()))
     })
 }
 
@@ -128,17 +66,25 @@ struct Walk<'a, 'd> {
     function: EntityId,
     origin: Site,
     round: &'a BTreeSet<Site>,
-    waits: BTreeSet<Site>,
+    waits: &'a BTreeSet<Site>,
     /// Whether each instruction can be reached without the origin.
     without: Vec<bool>,
     /// The branches that depend on the value.
     branches: Vec<Site>,
     info: InstructionInfoFactory,
+    /// Whether the value has reached an object of the caller.
+    is_lent: Cell<bool>,
 }
 
 impl<'a, 'd> Walk<'a, 'd> {
     fn call(&self, site: Site) -> CallSite<'a, 'd> {
         CallSite { program: self.program, function: self.function, site }
+    }
+
+    fn is_older(&self, site: Site, pointer: &[Source], offset: i64) -> bool {
+        let is_older = is_older(self.program, self.function, site, (pointer, offset), self.round);
+        self.is_lent.update(|is_lent| is_lent || is_older && is_argument(pointer));
+        is_older
     }
 
     fn is_carried(&mut self, output: Option<(i64, i64)>) -> bool {
@@ -189,7 +135,7 @@ impl<'a, 'd> Walk<'a, 'd> {
             (Register::None, Some(slot)) => Location::Slot(slot),
             (Register::None, None) => {
                 let mut stores = values.stores.iter().filter(|store| store.site == site);
-                return stores.any(|store| is_served(program, function, site, &store.base, store.offset));
+                return stores.any(|store| self.is_older(site, &store.base, store.offset));
             }
             (Register::RSP, _) => return false,
             _ if values.slots.iter().any(is_spill) => return false,
@@ -208,7 +154,7 @@ impl<'a, 'd> Walk<'a, 'd> {
         let (mut seen, mut uses_total, mut is_position) = (FxHashSet::default(), false, false);
         while let Some(state @ (site, (location, is_buffered), mut history)) = open.pop() {
             let (is_wait, is_inside) = (self.waits.contains(&site), self.round.contains(&site));
-            // `is_served` decides on an output itself, whose slot other calls may fill.
+            // `in_older_object` decides on an output itself, whose slot other calls may fill.
             if !seen.insert(state)
                 || is_wait
                     && (is_buffered || is_output && location == first || self.reads_into(site, location))
@@ -350,7 +296,7 @@ impl<'a, 'd> Walk<'a, 'd> {
         program.values(function).calls.get(&site).is_some_and(|call| {
             let name = program.callee(function, site);
             (library::changes_container(name) || name.ends_with(MOVES_STRING))
-                && is_served(program, function, site, &call.arguments[program.receiver(function, site)], 0)
+                && self.is_older(site, &call.arguments[program.receiver(function, site)], 0)
         })
     }
 
@@ -386,7 +332,7 @@ impl<'a, 'd> Walk<'a, 'd> {
         let Self { program, function, .. } = *self;
         let is_opaque = program.local_callee(function, site).is_none()
             && !library::copies(program.callee(function, site));
-        let lasts = |slot| is_opaque && is_served(program, function, site, &[Source::Frame(slot)], 0);
+        let lasts = |slot| is_opaque && self.is_older(site, &[Source::Frame(slot)], 0);
         let outputs =
             call.objects().into_iter().filter(|slot| location != Location::Slot(*slot)).flat_map(|slot| {
                 call.members(slot).into_iter().map(Location::Slot).zip(std::iter::repeat(!lasts(slot)))

@@ -19,7 +19,7 @@ use crate::formulas::has_implicit_operands;
 use crate::referent;
 use crate::side::Side;
 
-const SOURCES_MAX: usize = 16;
+pub(super) const SOURCES_MAX: usize = 16;
 const PUSHED_MAX: usize = 16;
 /// How often the function is traced again because a slot got another value.
 const PASSES_MAX: usize = 3;

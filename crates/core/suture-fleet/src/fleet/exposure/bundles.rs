@@ -178,13 +178,15 @@ impl<'a> Vulnerability<'a> {
         self.remedies.iter().any(|remedy| remedy.is_stale && remedy.knows(build))
     }
 
-    /// Whether the newest bundle that a patched group reports has an unconfirmed backport.
-    pub(super) fn is_unconfirmed(&self, fleet: &Fleet, group: &ProcessGroup) -> bool {
+    /// Whether the newest bundle that a patched group reports has an unconfirmed backport, and unknown old state.
+    pub(super) fn doubts(&self, fleet: &Fleet, group: &ProcessGroup) -> (bool, bool) {
         let is_on = |remedy: &&Remedy<'_>| {
             group.fixes.get(remedy.digest).is_some_and(|finding| finding.state == Protection::Patched)
         };
         let fix = self.remedies.iter().rfind(is_on).and_then(|remedy| fleet.fixes.get(remedy.digest));
-        fix.is_some_and(|fix| fix.unconfirmed.iter().any(|id| fleet.scans.id_of(id) == self.id))
+        fix.map_or((false, false), |fix| {
+            (fix.unconfirmed.iter().any(|id| fleet.scans.id_of(id) == self.id), fix.has_unknown_state)
+        })
     }
 
     /// The evidence for a group in this state. The newest bundle that the node reports decides.

@@ -187,8 +187,15 @@ impl<'a> Tally<'a> {
     ) -> Option<PatchEvidence> {
         let evidence = self.bundled?.evidence(self.fleet, group, state)?;
         *self.view.evidence.entry(evidence).or_default() += u64::from(count);
-        if evidence == PatchEvidence::Applied && self.bundled?.is_unconfirmed(self.fleet, group) {
-            *self.view.unconfirmed.get_or_insert_default() += u64::from(count);
+        if evidence == PatchEvidence::Applied {
+            let (is_unconfirmed, is_unknown) = self.bundled?.doubts(self.fleet, group);
+            for (applies, total) in
+                [(is_unconfirmed, &mut self.view.unconfirmed), (is_unknown, &mut self.view.unknown_state)]
+            {
+                if applies {
+                    *total.get_or_insert_default() += u64::from(count);
+                }
+            }
         }
         Some(evidence)
     }

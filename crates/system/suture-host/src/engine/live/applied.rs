@@ -68,6 +68,7 @@ pub struct Applied {
 
 /// A function of the old build that can still run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a key of the JSON")]
 pub struct OldCode {
     /// Its name. `None` if the process can't be read, and nothing was counted.
     pub function: Option<String>,
@@ -96,6 +97,9 @@ pub struct OldCode {
     /// Why results from before the patch stay in use, as a clause that follows its name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub already_run: Option<String>,
+    /// Whether those results end with the frames that a loop had at the switch.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub in_loop: bool,
 }
 
 pub(in crate::engine) const UNKNOWN: OldCode = OldCode {
@@ -109,6 +113,7 @@ pub(in crate::engine) const UNKNOWN: OldCode = OldCode {
     in_plugin: false,
     shaded_in: None,
     already_run: None,
+    in_loop: false,
 };
 
 impl fmt::Display for OldCode {
@@ -204,7 +209,8 @@ pub(in crate::engine) fn lasting_old_code(
     };
     let mut found: Vec<OldCode> = look();
     for pause in LOOKS_MS {
-        if found.iter().any(|code| code.goroutines > 0 || code.frames.is_some() || code.function.is_none()) {
+        let may_end = |code: &OldCode| code.goroutines > 0 || code.frames.is_some() || code.in_loop;
+        if found.iter().any(|code| may_end(code) || code.function.is_none()) {
             std::thread::sleep(Duration::from_millis(pause));
             found = look();
         }

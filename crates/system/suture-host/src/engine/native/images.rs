@@ -29,10 +29,12 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
         Ok(remaining) => remaining.into_iter().map(known).collect(),
         Err(_) => vec![UNKNOWN],
     };
-    let already_run =
-        image.record.already_run.iter().cloned().chain(target.results_of_former_patches(&image.record));
+    let lasting = image.record.already_run.iter().filter(|code| code.loops.is_empty());
+    let in_loops = image.record.loops.iter().flat_map(|loops| loops.remaining(target.memory()));
+    let already_run = lasting.chain(in_loops).cloned().chain(target.results_of_former_patches(&image.record));
     found.extend(already_run.filter(|_| image.head.switch).map(|code| OldCode {
         function: Some(code.function),
+        in_loop: !code.loops.is_empty(),
         already_run: Some(code.why),
         ..UNKNOWN
     }));

@@ -36,7 +36,7 @@ pub(super) fn operate(
     let row = |patch: &str, outcome| {
         let outcome = explanation::outcome(pid, part(patch), outcome);
         let leaves_nothing = matches!(part(patch), Some(Part::Delta(delta, _))
-            if !delta.meta.kind.is_go() && delta.meta.report.already_run.is_empty());
+            if !delta.meta.kind.is_go() && delta.meta.report.already_run.is_empty() && delta.meta.report.in_loops.is_empty());
         let may_be_on = outcome.is_success() && goal != Goal::Revert;
         let old_code = if may_be_on && !leaves_nothing {
             lasting_old_code(&|| examine(pid)?.patches(), patch)

@@ -1,0 +1,61 @@
+//! Old state is found, not found or unknown. For a loop, the process gives the answer.
+
+use crate::support::{Pair, Target};
+
+fn log_in(target: &mut Target) -> String {
+    target.send("open");
+    target.ask("7")
+}
+
+#[test]
+fn a_loop_is_old_state_until_its_last_frame_from_before_the_switch_ends() {
+    for compiler in ["gcc -O0", "gcc -O2", "clang -O2 -no-pie"] {
+        let pair = Pair::build("c/sessions.c", &format!("{compiler} -pthread"));
+        let report = pair.diff();
+        assert_eq!(report["in_loops"][0]["why"], "makes values that a loop of session carries", "{compiler}");
+        assert_eq!(report["old_state"], "unknown");
+        let mut target = pair.start();
+        assert_eq!(log_in(&mut target), "9");
+        let applied = pair.operate(&["apply"], &target, &[]);
+        let result = &applied.json["results"][0];
+        assert!(applied.exit == Some(6) && result["old_state"] == "found", "{applied:?}");
+        assert_eq!(result["old_code"][0]["in_loop"], true);
+        assert_eq!((target.ask("q"), target.is_protected()), ("9".to_owned(), false));
+        assert_eq!((target.ask("x"), target.is_protected()), ("closed".to_owned(), true));
+    }
+}
+
+#[test]
+fn a_loop_that_begins_after_the_switch_is_no_old_state() {
+    let pair = Pair::build("c/sessions.c", "gcc -O2 -pthread");
+    pair.diff();
+    let mut target = pair.start();
+    assert_eq!((log_in(&mut target), target.ask("x")), ("9".to_owned(), "closed".to_owned()));
+    let applied = pair.operate(&["apply"], &target, &[]);
+    assert!(
+        applied.exit == Some(0) && applied.json["results"][0]["old_state"] == "none-found",
+        "{applied:?}"
+    );
+    assert_eq!((log_in(&mut target), target.is_protected()), ("1".to_owned(), true));
+
+    assert_eq!(pair.operate(&["toggle", "off"], &target, &[]).exit, Some(0));
+    assert_eq!(target.ask("7"), "9");
+    assert_eq!(pair.operate(&["toggle", "on"], &target, &[]).exit, Some(6));
+    assert_eq!(pair.operate(&["revert"], &target, &[]).exit, Some(0));
+}
+
+#[test]
+fn a_result_that_goes_to_unknown_callers_applies_with_a_doubt() {
+    for (option, expected) in [("", "none-found"), (" -DPOINTER", "unknown")] {
+        let pair = Pair::build("c/unknown_callers.c", &format!("gcc -O2{option}"));
+        assert_eq!(pair.diff()["old_state"], expected);
+        let mut target = pair.start();
+        assert_eq!(target.ask("z"), "yes");
+        let applied = pair.operate(&["apply"], &target, &[]);
+        let result = &applied.json["results"][0];
+        assert!(applied.exit == Some(0) && result["old_state"] == expected, "{applied:?}");
+        let doubt = (expected == "unknown")
+            .then_some("is_allowed makes values that return to unknown callers in is_allowed");
+        assert_eq!((result["doubt"].as_str(), target.ask("z")), (doubt, "no".to_owned()));
+    }
+}
