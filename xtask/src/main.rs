@@ -5,6 +5,7 @@
 //! - `cargo xtask withdrawn` finds dependencies whose version was yanked.
 //! - `cargo xtask changed FILE...` prints a filter for the tests that these files affect.
 
+mod budgets;
 mod changed;
 mod cycles;
 mod documents;

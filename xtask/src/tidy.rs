@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::source::{self, Source, find};
-use crate::{changed, cycles, documents, seam};
+use crate::{budgets, changed, cycles, documents, seam};
 
 /// Most lines of code in a file, tests at its end not counted.
 const FILE_LINES_MAX: usize = 500;
@@ -37,6 +37,7 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     findings.extend(manifests.iter().flat_map(seam::dependencies));
     let files = source::files(root, ".rs")?;
     findings.extend(cycles::check(&files));
+    findings.extend(budgets::check(&files));
     for file in files {
         for rule in [purity, seam::names, unsafe_place, unfinished, documents::words_of_code] {
             findings.extend(rule(&file));
