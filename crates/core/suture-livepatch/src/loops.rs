@@ -1,8 +1,8 @@
 //! Tells whether a loop that carries results of the old code still has a frame from before the switch.
 //!
-//! The stop that switches a patch on lists those frames in a table of its image. Each is known by its return address
-//! and the place of that on the stack, which the next call after its end overwrites. A later call from the same place
-//! looks alike, so the answer errs towards an old frame.
+//! The stop that switches a patch on lists those frames in a table of its image. Each is known by its thread, its
+//! return address, and the place of that on the stack, which the next call after its end overwrites. A later call from
+//! the same place looks alike, so the answer errs towards an old frame.
 
 use std::collections::BTreeSet;
 
@@ -17,8 +17,8 @@ use crate::unwind::{End, Stack};
 /// The frames that one stop has found for a patch.
 #[derive(Debug, Clone, Default)]
 pub struct OldFrames {
-    /// The place of a return address, that address, and the index of a finding.
-    frames: BTreeSet<[u64; 3]>,
+    /// The place of a return address, that address, the index of a finding, and the id of the thread.
+    frames: BTreeSet<[u64; 4]>,
     /// Whether a thread may have others.
     pub is_incomplete: bool,
 }
@@ -36,14 +36,18 @@ impl Loops {
     }
 
     /// Adds the frames of a thread that may be in the code.
-    pub fn note(&self, stack: &Stack, found: &mut OldFrames) {
+    pub fn note(&self, thread: u64, stack: &Stack, found: &mut OldFrames) {
         found.is_incomplete |= stack.end != End::Complete;
         for (depth, frame) in stack.frames.iter().enumerate() {
             let place = frame.pc.wrapping_sub(frame.is_return.into());
             for (index, _) in
                 (0..).zip(&self.findings).filter(|(_, own)| own.loops.iter().any(|code| code.contains(place)))
             {
-                match stack.frames.get(depth + 1).and_then(|caller| Some([caller.slot?, caller.pc, index])) {
+                match stack
+                    .frames
+                    .get(depth + 1)
+                    .and_then(|caller| Some([caller.slot?, caller.pc, index, thread]))
+                {
                     Some(entry) => _ = found.frames.insert(entry),
                     None => found.is_incomplete = true,
                 }
@@ -51,9 +55,9 @@ impl Loops {
         }
     }
 
-    /// Fills the table. It must precede the switch.
-    pub fn write(&self, found: &OldFrames) -> Write {
-        let mut words = vec![0];
+    /// Fills the table. It must precede the switch. Ids of threads mean the same wherever `numbering` is the same.
+    pub fn write(&self, found: &OldFrames, numbering: u64) -> Write {
+        let mut words = vec![0, numbering];
         if !found.is_incomplete && found.frames.len() <= FRAMES_MAX {
             words[0] = found.frames.len() as u64 + 1;
             words.extend(found.frames.iter().flatten());
@@ -62,14 +66,21 @@ impl Loops {
     }
 
     /// The findings that still have a frame from before the switch, or may have one.
-    pub fn remaining(&self, memory: &dyn Memory) -> Vec<&AlreadyRun> {
+    pub fn remaining(
+        &self,
+        memory: &dyn Memory,
+        numbering: u64,
+        has_thread: &dyn Fn(u64) -> bool,
+    ) -> Vec<&AlreadyRun> {
         let word = |address| memory.read_u64(address).ok();
         let live = || {
             let count = word(self.table)?.checked_sub(1).filter(|count| *count <= FRAMES_MAX as u64)?;
-            let mut live = BTreeSet::new();
-            for entry in (0..count).map(|number| self.table + 8 + 24 * number) {
-                // The stack of a thread that has ended may be unmapped.
-                if word(word(entry)?) == Some(word(entry + 8)?) {
+            let (mut live, knows_threads) = (BTreeSet::new(), word(self.table + 8)? == numbering);
+            for entry in (0..count).map(|number| self.table + 16 + 32 * number) {
+                // The stack of a thread that has ended may be unmapped, or belong to the next one.
+                if word(word(entry)?) == Some(word(entry + 8)?)
+                    && (!knows_threads || has_thread(word(entry + 24)?))
+                {
                     live.insert(word(entry + 16)?);
                 }
             }

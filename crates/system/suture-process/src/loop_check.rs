@@ -1,7 +1,9 @@
 //! Lists the frames in the loops of a patch, while the stop checks the stacks anyway. They never prevent a switch.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Mutex, PoisonError};
 
+use suture_delta::report::AlreadyRun;
 use suture_livepatch::image::Loops;
 use suture_livepatch::loops::OldFrames;
 use suture_livepatch::outcome::Refusal;
@@ -9,6 +11,7 @@ use suture_livepatch::stack_check::Forbidden;
 use suture_livepatch::switch::Write;
 
 use crate::address_space::AddressSpace;
+use crate::proc;
 use crate::stack_check::{Obstacle, OffCpu, StackCheck, StackChecker};
 use crate::target::TargetProcess;
 use crate::tracee::Tracee;
@@ -17,6 +20,7 @@ use crate::tracee::Tracee;
 pub(crate) struct Census<'c> {
     loops: &'c [Loops],
     code: Forbidden,
+    numbering: u64,
     found: Mutex<Vec<OldFrames>>,
 }
 
@@ -24,6 +28,20 @@ struct LoopChecker<'c> {
     census: &'c Census<'c>,
     of_sites: StackChecker<'c>,
     of_loops: StackChecker<'c>,
+}
+
+/// Threads have other ids in a forked child, and in another PID namespace.
+fn numbering(pid: i32) -> u64 {
+    let namespace = std::fs::metadata("/proc/self/ns/pid").map_or(0, |link| link.ino());
+    namespace << 32 | u64::from(pid.unsigned_abs())
+}
+
+impl TargetProcess {
+    /// The findings of a patch whose loops still have a frame from before the switch, or may have one.
+    pub fn kept_in_loops<'i>(&self, loops: &'i Loops) -> Vec<&'i AlreadyRun> {
+        let has_thread = |tid| i32::try_from(tid).is_ok_and(|tid| proc::has_thread(self.pid, tid));
+        loops.remaining(&self.memory, numbering(self.pid), &has_thread)
+    }
 }
 
 impl<'c> Census<'c> {
@@ -35,7 +53,13 @@ impl<'c> Census<'c> {
             found.is_incomplete = others.any(|other| other.head.switch && own.are_replaced_by(&other.record));
             found
         };
-        Self { loops, code: Forbidden::new(&code, &[]), found: Mutex::new(loops.iter().map(begin).collect()) }
+        let numbering = if loops.is_empty() { 0 } else { numbering(target.pid) };
+        Self {
+            loops,
+            numbering,
+            code: Forbidden::new(&code, &[]),
+            found: Mutex::new(loops.iter().map(begin).collect()),
+        }
     }
 
     /// A checker that gives the answers of `of_sites`.
@@ -54,17 +78,18 @@ impl<'c> Census<'c> {
 
     pub(crate) fn writes(&self) -> Vec<Write> {
         let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
-        self.loops.iter().zip(&*found).map(|(own, found)| own.write(found)).collect()
+        self.loops.iter().zip(&*found).map(|(own, found)| own.write(found, self.numbering)).collect()
     }
 }
 
 impl StackCheck for LoopChecker<'_> {
     fn check(&mut self, tracees: &[&Tracee]) -> Vec<Option<Obstacle>> {
-        for inside in self.of_loops.check(tracees).into_iter().flatten() {
+        for (tracee, inside) in tracees.iter().zip(self.of_loops.check(tracees)) {
+            let Some(inside) = inside else { continue };
             let mut found = self.census.found.lock().unwrap_or_else(PoisonError::into_inner);
             for (own, found) in self.census.loops.iter().zip(&mut *found) {
                 found.is_incomplete |= inside.doubt.is_some();
-                own.note(&inside.stack, found);
+                own.note(tracee.tid.unsigned_abs().into(), &inside.stack, found);
             }
         }
         self.of_sites.check(tracees)

@@ -44,6 +44,10 @@ pub struct TargetProcess {
 impl TargetProcess {
     /// Inspects a process. Refuses if its memory may not be read or it runs no user program.
     pub fn examine(pid: i32) -> Result<Self, Refusal> {
+        Self::read(pid).map_err(|why| if proc::has_exited(pid) { Refusal::Gone } else { why })
+    }
+
+    fn read(pid: i32) -> Result<Self, Refusal> {
         let refused = |error: io::Error| access::refused(pid, &error);
         let (status, memory) = open(pid)?;
         let (_, start) = proc::state_and_start(pid).map_err(|_| Refusal::Gone)?;

@@ -36,6 +36,11 @@ fn message(pod: &Pod) -> String {
     format!("for the containers {}", ids.join(", "))
 }
 
+fn is_open(pod: &Pod) -> bool {
+    pod.gate.as_ref().and_then(|own| own.split(';').next()) == Some(&message(pod))
+        && serving(pod).all(|one| one.ended.as_ref().is_none_or(|end| end.id != one.id))
+}
+
 impl Gates {
     /// Returns an alarm for each gate that it has opened without the patches, or after a loss of entries.
     pub(super) fn keep<'p>(
@@ -45,10 +50,6 @@ impl Gates {
         timeout: Duration,
         writes: &SyncSender<Write>,
     ) -> Vec<Notice> {
-        let is_open = |pod: &Pod| {
-            pod.gate.as_ref().and_then(|own| own.split(';').next()) == Some(&message(pod))
-                && serving(pod).all(|one| one.ended.as_ref().is_none_or(|end| end.id != one.id))
-        };
         let closed: Vec<_> = pods
             .filter(|pod| !pod.is_leaving && !pod.containers.is_empty() && !is_open(pod))
             .cloned()
@@ -90,5 +91,28 @@ impl Gates {
             let _ = writes.try_send(Box::new(move |cluster| cluster.set_gate(&pod, &message)));
         }
         alarms
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use suture_kube::Termination;
+
+    use super::*;
+
+    #[test]
+    fn a_gate_is_open_only_while_the_run_that_it_names_lasts() {
+        let is_open_for = |id: &str, ended: Option<&str>| {
+            let ended = ended.map(|id| {
+                let mut end = Termination::default();
+                end.id = id.to_owned();
+                end
+            });
+            let containers =
+                vec![Container { id: id.to_owned(), serves: true, ended, ..Container::default() }];
+            is_open(&Pod { gate: Some("for the containers b".to_owned()), containers, ..Pod::default() })
+        };
+        let runs = [("b", None), ("b", Some("a")), ("b", Some("b")), ("c", Some("b"))];
+        assert_eq!(runs.map(|(id, ended)| is_open_for(id, ended)), [true, true, false, false]);
     }
 }

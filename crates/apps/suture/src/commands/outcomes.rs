@@ -130,6 +130,7 @@ fn document<'a>(rows: &'a [Row], unexamined: &Unexamined, running: &[Part<'_>]) 
 
 fn line<'a>(row: &'a Row, report: Option<&Report>) -> Line<'a> {
     let doubt = report.and_then(Report::doubt);
+    let is_unread = row.old_code.iter().any(|code| code.function.is_none());
     let is_found = row.old_code.iter().any(|code| code.already_run.is_some());
     let refusal = match &row.outcome.end {
         End::Refused(refusal) => Some(refusal),
@@ -154,7 +155,7 @@ fn line<'a>(row: &'a Row, report: Option<&Report>) -> Line<'a> {
         replaced: row.replaced.iter().map(|patch| patch.id.as_str()).collect(),
         dropped: &row.replaced,
         old_code: &row.old_code,
-        old_state: report.map(|_| OldState::of(is_found, doubt.is_some())),
+        old_state: report.map(|_| OldState::of(is_found, doubt.is_some() || is_unread)),
         doubt,
     }
 }

@@ -22,6 +22,8 @@ fn a_loop_is_old_state_until_its_last_frame_from_before_the_switch_ends() {
         assert_eq!(result["old_code"][0]["in_loop"], true);
         assert_eq!((target.ask("q"), target.is_protected()), ("9".to_owned(), false));
         assert_eq!((target.ask("x"), target.is_protected()), ("closed".to_owned(), true));
+        // The next thread gets the same stack.
+        assert_eq!((log_in(&mut target), target.is_protected()), ("1".to_owned(), true));
     }
 }
 

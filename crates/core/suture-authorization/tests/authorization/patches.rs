@@ -5,6 +5,7 @@ use suture_authorization::{
     touches, unseen,
 };
 use suture_delta::format;
+use suture_delta::old_state::doubt_note;
 use suture_delta::report::{CriticalPath, EdgeKind, Report, Unmatched};
 use suture_policy::{Class, RequirementState, Source};
 use suture_trust::{Digest, Lines};
@@ -114,6 +115,22 @@ fn analysis_gaps_give_the_strictest_class() {
         (Class::Local, 0),
         "there is nothing to follow anything to"
     );
+}
+
+#[test]
+fn a_policy_can_demand_a_probe_where_old_state_is_unknown() {
+    let text = r#"@id("probe") @says("A probe settles a doubt.") @needs("a probe") @cure("rehearse")
+        forbid (principal, action in Action::"use", resource)
+        when { context.patch.unknown_state } unless { context.signed.rehearse_verified.count >= 1 };"#;
+    for (note, is_unknown) in [("parse is inlined".to_owned(), false), (doubt_note("parse", "is lost"), true)]
+    {
+        let mut delta = format::read(&delta(&[])).unwrap();
+        delta.meta.report.notes.push(note);
+        let patch = Patch::read(&with_report(delta)).unwrap();
+        let asked = ask(&authority(&[Source { name: "own.cedar", text }]), &patch, &[], &RUN, SIGNED);
+        assert_eq!(rules(&asked, RequirementState::Missing).contains(&"probe"), is_unknown);
+        assert_eq!(patch.fix().has_unknown_state, is_unknown);
+    }
 }
 
 /// A bare delta has nobody who declares anything; what is computed counts.

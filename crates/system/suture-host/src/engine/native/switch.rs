@@ -37,7 +37,7 @@ pub(super) fn operate(
         let outcome = explanation::outcome(pid, part(patch), outcome);
         let leaves_nothing = matches!(part(patch), Some(Part::Delta(delta, _))
             if !delta.meta.kind.is_go() && delta.meta.report.already_run.is_empty() && delta.meta.report.in_loops.is_empty());
-        let may_be_on = outcome.is_success() && goal != Goal::Revert;
+        let may_be_on = outcome.is_success() && !matches!(goal, Goal::Revert | Goal::Toggle { on: false });
         let old_code = if may_be_on && !leaves_nothing {
             lasting_old_code(&|| examine(pid)?.patches(), patch)
         } else {
