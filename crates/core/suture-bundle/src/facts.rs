@@ -131,6 +131,13 @@ impl Facts {
     pub fn of(delta: &Delta, id: &DeltaId, file_len: usize) -> Self {
         let meta = &delta.meta;
         let report = &meta.report;
+        let in_loops = report.in_loops.iter().map(|run| {
+            format!(
+                "{} {}, so a process is not protected while an earlier call is in that loop",
+                run.function, run.why
+            )
+        });
+        let warnings = report.already_run.iter().map(AlreadyRun::warning).chain(in_loops);
         let size_of = |of: &dyn Fn(SectionKind) -> bool| -> u64 {
             delta.sections.iter().filter(|section| of(section.kind)).map(|section| section.size).sum()
         };
@@ -155,7 +162,7 @@ impl Facts {
             hooks: hooks(delta),
             code_bytes: size_of(&|kind| kind == SectionKind::Text),
             memory_bytes: size_of(&|kind| kind != SectionKind::Template),
-            notes: report.already_run.iter().map(AlreadyRun::warning).chain(report.notes.clone()).collect(),
+            notes: warnings.chain(report.notes.clone()).collect(),
             already_run: report.already_run.iter().map(AlreadyRun::warning).collect(),
             doubt: report.doubt(),
             marks: Marks {

@@ -53,8 +53,13 @@ impl Options {
     pub fn list_old_results(&self, run: AlreadyRun, listed: &mut Vec<AlreadyRun>, notes: &mut Vec<String>) {
         let start = format!("the author keeps the old results of {},", run.function);
         if self.data.get(&run.function) != Some(&DataAction::Keep) {
-            let is_known = listed.iter().any(|known| known.function == run.function);
-            listed.extend((!is_known).then_some(run));
+            // Two functions can have one name. Their entry lasts as long as the results of either.
+            match listed.iter_mut().find(|known| known.function == run.function) {
+                None => listed.push(run),
+                Some(known) if known.loops.is_empty() => {}
+                Some(known) if run.loops.is_empty() => *known = run,
+                Some(known) => known.loops.extend(run.loops),
+            }
         } else if !notes.iter().any(|note| note.starts_with(&start)) {
             notes.push(format!("{start} which {}", run.why));
         }
@@ -68,4 +73,24 @@ pub struct Earlier {
     pub id: DeltaId,
     /// Its delta.
     pub delta: Delta,
+}
+
+#[cfg(test)]
+mod tests {
+    use suture_delta::model::Range;
+
+    use super::*;
+
+    #[test]
+    fn the_entry_of_two_namesakes_lasts_as_long_as_either() {
+        for (counts, expected) in [([1, 0], 0), ([0, 1], 0), ([1, 1], 2)] {
+            let mut listed = Vec::new();
+            for count in counts {
+                let loops = vec![Range { start: 1, end: 2 }; count];
+                let run = AlreadyRun { loops, ..AlreadyRun::new("f", "is kept") };
+                Options::default().list_old_results(run, &mut listed, &mut Vec::new());
+            }
+            assert_eq!((listed.len(), listed[0].loops.len()), (1, expected), "{counts:?}");
+        }
+    }
 }

@@ -133,6 +133,13 @@ fn a_policy_can_demand_a_probe_where_old_state_is_unknown() {
     }
 }
 
+#[test]
+fn a_reviewer_is_told_of_a_loop_that_carries_old_results() {
+    let delta = format::read(include_bytes!("../../../../../fixtures/released/loop.delta")).unwrap();
+    let notes = facts(&delta).notes.concat();
+    assert!(notes.contains("rights makes values that a loop of session carries"), "{notes}");
+}
+
 /// A bare delta has nobody who declares anything; what is computed counts.
 #[test]
 fn a_bare_delta_has_its_computed_class() {
