@@ -43,6 +43,8 @@ pub(crate) struct TrackedProcess {
     pub(crate) refusals: BTreeMap<String, Refused>,
     /// Since when the new code of each bundle runs in it.
     on_since: BTreeMap<String, Duration>,
+    /// The bundles that it has started without, because of a hold or of earlier failures.
+    spared: BTreeSet<String>,
     life: Life,
 }
 
@@ -255,12 +257,12 @@ impl Agent {
             self.processes.extend(known.map(|known| (process.pid, known)));
             return;
         }
-        let (refusals, mut on_since, life) = match known {
+        let (refusals, mut on_since, spared, life) = match known {
             // Earlier refusals count only while the pid runs the same program.
             Some(known) if known.process.program == process.program => {
-                (known.refusals, known.on_since, known.life)
+                (known.refusals, known.on_since, known.spared, known.life)
             }
-            _ => (BTreeMap::new(), BTreeMap::new(), self.arrive(&process, now)),
+            _ => (BTreeMap::new(), BTreeMap::new(), BTreeSet::new(), self.arrive(&process, now)),
         };
         let running = self.catalog.iter().filter(|bundle| bundle.runs_in(&process));
         let running: BTreeSet<&str> = running.map(|bundle| bundle.digest.as_str()).collect();
@@ -268,7 +270,7 @@ impl Agent {
         for digest in running {
             on_since.entry(digest.to_owned()).or_insert(now);
         }
-        self.processes.insert(process.pid, TrackedProcess { process, order, refusals, on_since, life });
+        self.processes.insert(process.pid, TrackedProcess { process, order, refusals, on_since, spared, life });
     }
 
     fn checked(

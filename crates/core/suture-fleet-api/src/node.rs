@@ -258,6 +258,9 @@ pub struct PatchReport {
     /// Present if the node has a standing rule for the bundle.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<History>,
+    /// Whether a process lacks the patch of a standing rule, and gets it only on a new order.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_order: bool,
 }
 
 /// A comparison of the code in a node's processes with their builds and patches.

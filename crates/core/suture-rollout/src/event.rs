@@ -36,6 +36,8 @@ pub enum Event {
     Ordered(String, Order),
     /// This node has carried out its order.
     Confirmed(String),
+    /// This node has left a process without the patch under a standing rule, and needs a new order for it.
+    OrderExpired(String),
     /// This node didn't get the patch, for this reason.
     AttemptFailed(String, String),
     /// This stage begins, or begins anew.

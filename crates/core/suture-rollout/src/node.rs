@@ -105,6 +105,8 @@ pub struct Report {
     pub harm: Option<String>,
     /// Whether a process runs that the patch is for.
     pub has_process: bool,
+    /// Whether one of them lacks the patch of a standing rule, and gets it only on a new order.
+    pub awaits_order: bool,
     /// Whether all such processes run a build that has the fix.
     pub is_fixed: bool,
     /// A process that runs another build of the program, which isn't known to have the fix.
@@ -135,6 +137,7 @@ impl Report {
             error,
             harm,
             has_process,
+            awaits_order,
             is_fixed,
             other_build,
             build,
@@ -144,7 +147,8 @@ impl Report {
         } = self;
         *sequence > last.sequence
             && (*generation, *observed, *activation) == (last.generation, last.observed, last.activation)
-            && (*can_roll_back, *has_process) == (last.can_roll_back, last.has_process)
+            && (*can_roll_back, *has_process, *awaits_order)
+                == (last.can_roll_back, last.has_process, last.awaits_order)
             && (*is_fixed, *is_standalone, other_build)
                 == (last.is_fixed, last.is_standalone, &last.other_build)
             && (error, harm, build, groups) == (&last.error, &last.harm, &last.build, &last.groups)

@@ -330,6 +330,10 @@ impl State {
                 self.generation = order.generation;
             }
             Event::Confirmed(node) => self.members.get_mut(node)?.in_flight = false,
+            Event::OrderExpired(node) => {
+                let member = self.members.get_mut(node)?;
+                (member.order, member.stage) = Default::default();
+            }
             Event::AttemptFailed(node, reason) => self.members.get_mut(node)?.failures.push(reason.clone()),
             Event::StageStarted(stage) => self.enter(Phase::Running, *stage)?,
             Event::GatesWaived(gates) => self.waived_gates.clone_from(gates),

@@ -70,6 +70,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         Event::Soaked(time) if !time.is_zero() => return None,
         Event::Soaked(_) => "the stage has its nodes, and soaks".to_owned(),
         Event::LeaderChanged(term) => format!("a server leads in term {}.{}", term.timeline, term.epoch),
+        Event::OrderExpired(node) => format!("{node} needs a new order"),
         Event::Replaced(node) => format!("{node} is a new machine"),
         Event::Recognized(node) => format!("{node} has what the last machine had"),
         Event::Forgotten(node) => format!("{node} is forgotten"),

@@ -62,6 +62,13 @@ fn a_hold_needs_a_person_only_if_the_patch_is_the_cause() {
 }
 
 #[test]
+fn members_that_a_hold_has_spared_get_the_patch_in_turn() {
+    for (seed, mishap) in [(51, Mishap::CrashAtStart), (2, Mishap::CrashEvery(60))] {
+        assert!(Churn::of(seed..seed + 1, mishap).unwrap()[0].held_after.is_some());
+    }
+}
+
+#[test]
 fn a_pod_that_is_killed_at_three_starts_gets_the_patch_again() {
     let run = Churn::of(21..22, Mishap::None).unwrap().remove(0);
     assert!(!run.has_timed_out, "{run:?}");

@@ -59,6 +59,11 @@ impl Agent {
         !is_on_trial && self.is_workload_held(digest, known)
     }
 
+    /// Whether a hold or its own failures keep a bundle from a process.
+    pub(crate) fn is_left_out(&self, digest: &str, known: &TrackedProcess) -> bool {
+        self.is_held_for(digest, known) || self.is_crash_looping(known, digest)
+    }
+
     fn is_workload_held(&self, digest: &str, known: &TrackedProcess) -> bool {
         self.rules.of(digest).filter(|rule| !rule.held.is_empty()).is_some_and(|rule| {
             rule.held.contains(&self.rules.workload.clone().unwrap_or_else(|| workload_of_user(known.user())))
@@ -71,6 +76,7 @@ impl Agent {
             if let Role::Child(parent) = known.life.role { self.processes.get(&parent) } else { None };
         self.rules.of(&bundle.digest).is_some_and(|rule| !rule.paused)
             && [known].into_iter().chain(parent).all(|own| own.life.is_young(self.now))
+            && !known.spared.contains(&bundle.digest)
             && bundle.verdict == Verdict::Allowed
             && bundle.concerns(&known.process)
             && self.rule(bundle, known).is_some()
@@ -130,7 +136,11 @@ impl Agent {
         let starting = self.processes.values().filter(|known| known.life.is_starting);
         for Run { known, bundles, age } in starting.map(|known| self.run_of(known)).collect::<Vec<_>>() {
             for (digest, runs, is_starting) in &bundles {
-                let is_left_out = self.is_held_for(digest, &known) || self.is_crash_looping(&known, digest);
+                let is_left_out = self.is_left_out(digest, &known);
+                // It may have joined its group by the time that the reason passes.
+                if let Some(own) = self.processes.get_mut(&known.process.pid).filter(|_| is_left_out && !runs) {
+                    own.spared.insert(digest.clone());
+                }
                 if self
                     .rules
                     .known()
@@ -202,7 +212,7 @@ impl Agent {
     ) {
         let suspects = self.suspects(&known);
         for (digest, runs, is_starting) in bundles {
-            let is_left_out = self.is_held_for(&digest, &known) || self.is_crash_looping(&known, &digest);
+            let is_left_out = self.is_left_out(&digest, &known);
             let history = self.history_of(&digest, &known);
             if !runs && is_starting && is_left_out {
                 history.unpatched = Some(Start::Failed);

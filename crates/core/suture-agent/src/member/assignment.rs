@@ -38,7 +38,7 @@ pub(super) struct AssignmentState {
     /// Whether the server's last message had it.
     pub(super) is_listed: bool,
     pub(super) desired: Option<Desired>,
-    /// Whether `desired` comes from a standing rule, and no order has followed.
+    /// Whether `desired` rests on a standing rule alone, because no order has come or the last one has expired.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) is_by_rule: bool,
     /// Whether a later patch may take its place without having its fix.

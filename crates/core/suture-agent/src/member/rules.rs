@@ -24,6 +24,24 @@ impl View<'_> {
         })
     }
 
+    /// Whether a process could have the patch, but is past the start at which the rule would have given it.
+    pub(super) fn awaits_order(self) -> bool {
+        self.assigned.is_by_rule
+            && self.unprotected().any(|(bundle, known)| {
+                !self.agent.may_start_with(bundle, known) && !self.agent.is_left_out(&bundle.digest, known)
+            })
+    }
+
+    /// An order was the node's turn in its groups when it was given. It must not reach a process much later.
+    fn has_outlived_order(self) -> bool {
+        let digest = &self.assigned.files.bundle;
+        !self.assigned.is_by_rule
+            && self.assigned.is_ordered_on()
+            && self.assigned.is_finished()
+            && self.agent.rules.of(digest).is_some()
+            && self.unprotected().any(|(_, known)| self.agent.is_left_out(digest, known))
+    }
+
     fn has_outlived_rule(self) -> bool {
         self.assigned.is_by_rule
             && self.assigned.is_ordered_on()
@@ -56,9 +74,15 @@ impl Member {
             self.assignments.relate();
             agent.catalog = self.assignments.catalog();
         }
-        let views = self.views(agent).enumerate();
-        for at in views.filter(|(_, view)| view.has_outlived_rule()).map(|(at, _)| at).collect::<Vec<_>>() {
-            self.assignments.list[at].want(Desired::Removed);
+        for at in 0..self.assignments.list.len() {
+            let view = View { member: self, agent, assigned: &self.assignments.list[at] };
+            if view.has_outlived_order() {
+                self.assignments.list[at].is_by_rule = true;
+            } else if view.has_outlived_rule() {
+                self.assignments.list[at].want(Desired::Removed);
+            } else {
+                continue;
+            }
             self.is_dirty = true;
         }
     }

@@ -297,9 +297,9 @@ impl<'a> View<'a> {
         let AssignmentState { rollout, finished, harm, phase, refused, .. } = self.assigned;
         let unready = self.unfetched().filter(|_| *phase == Phase::Idle).or_else(|| self.obstacle());
         // What a standing rule has not patched at its start waits for an order like any other process.
-        let awaits_order = self.assigned.is_by_rule && self.unprotected().next().is_some();
+        let lacks_patch = self.assigned.is_by_rule && self.unprotected().next().is_some();
         let unready =
-            unready.or_else(|| self.absence().or_else(|| self.uncounted_members()).filter(|_| awaits_order));
+            unready.or_else(|| self.absence().or_else(|| self.uncounted_members()).filter(|_| lacks_patch));
         let kept = self.why_kept().filter(|_| refused.is_some() || harm.is_some());
         PatchReport {
             rollout: rollout.clone(),
@@ -321,6 +321,7 @@ impl<'a> View<'a> {
             build: self.build(),
             activation: self.standing(),
             history: self.agent.history(&self.assigned.files.bundle),
+            awaits_order: self.awaits_order(),
         }
     }
 }

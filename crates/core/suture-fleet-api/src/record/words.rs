@@ -96,7 +96,7 @@ impl RolloutRecord {
                 | Event::Replaced(_)
                 | Event::Recognized(_) => "member",
                 Event::Accepted(_) => "request",
-                Event::Ordered(..) | Event::Recalled(_) => "order",
+                Event::Ordered(..) | Event::Recalled(_) | Event::OrderExpired(_) => "order",
                 Event::Activation(_) => "activation",
                 Event::Confirmed(_) => "confirm",
                 Event::AttemptFailed(..) => "attempt-failed",
@@ -151,6 +151,7 @@ fn event(event: &Event) -> Option<String> {
         Event::Accepted(signed) if signed.by == SERVER && signed.request == Request::Pause => {
             format!("the server paused the rollout: {}", signed.reason)
         }
+        Event::OrderExpired(node) => format!("{node} has started without the patch, and waits for a new order"),
         Event::Replaced(node) => format!("{node} starts afresh, because a machine has taken its name"),
         Event::Recognized(node) => format!("{node} has what it had before, and continues from there"),
         Event::AttemptFailed(node, why) => format!("{node} didn't get the patch: {why}"),

@@ -101,6 +101,7 @@ impl Fleet {
                 Event::Joined(Node { name: node, .. })
                 | Event::Ordered(node, _)
                 | Event::Confirmed(node)
+                | Event::OrderExpired(node)
                 | Event::Replaced(node)
                 | Event::Recognized(node) => Some(node),
                 Event::Accepted(_)

@@ -171,6 +171,7 @@ impl Fleet {
             error: patch.error.clone(),
             harm: patch.harm.clone(),
             has_process: patch.processes > 0,
+            awaits_order: patch.awaits_order,
             is_fixed: patch.fixed,
             other_build: patch.other_build.clone(),
             build: patch.build.clone(),

@@ -35,13 +35,13 @@ impl Rollout {
             && report.observed != Observed::Removed
     }
 
-    /// Whether a node follows a standing rule without an order in the log. It may know a lost one.
+    /// Whether a node follows a standing rule without an order in the log. It may know a lost or expired one.
     pub(super) fn follows_rule(&self, member: &Member, report: &Report) -> bool {
         self.state.is_standing()
             && member.is_planned()
             && member.stage.is_none()
             && member.is_unpatched()
-            && matches!(report.observed, Observed::On | Observed::Removed)
+            && matches!(report.observed, Observed::On | Observed::Partial | Observed::Removed)
     }
 
     /// It knows an order of the last machine, or its processes run what that one was told to run.

@@ -8,7 +8,7 @@ use suture_agent::{Effect, End, Goal, Input, Origin, Outcome, PatchState, Proces
 use suture_fleet_api::instance::{Incarnation, Place, Placement};
 use suture_fleet_api::node::{Assignment, NodeReport};
 use suture_fleet_api::rule::{StandingRule, workload_of_pod};
-use suture_rollout::Node;
+use suture_rollout::{Generation, Node};
 
 use crate::fleet::described;
 use crate::running::{self, Disk, Running, TASKS_MAX};
@@ -41,6 +41,8 @@ pub(super) struct Pod {
     /// How many of its last runs in a row have failed within a minute. It stops counting at three.
     pub(super) short_runs: u32,
     last_pid: i32,
+    /// The last order that its agent had finished before this second.
+    finished: Generation,
     keeper: Keeper,
 }
 
@@ -88,7 +90,7 @@ impl Run {
 impl Pod {
     pub(super) fn new(workload: usize, node: Node, place: Place) -> Self {
         let (placement, keeper) = (Placement { node, place }, Keeper::start(Disk::default()));
-        Self { placement, workload, run: None, back_off: (0, 0), short_runs: 0, last_pid: 100, keeper }
+        Self { placement, workload, run: None, back_off: (0, 0), short_runs: 0, last_pid: 100, finished: Generation::default(), keeper }
     }
 
     pub(super) fn name(&self) -> &str {
@@ -99,13 +101,20 @@ impl Pod {
         format!("{}-{}", self.placement.place.pod, self.last_pid)
     }
 
-    pub(super) fn has_order(&self) -> bool {
-        self.keeper.assignments.iter().any(|assignment| assignment.order.is_some())
+    /// Whether the server has given it a turn that had not ended before this second.
+    pub(super) fn has_turn(&self) -> bool {
+        let orders = self.keeper.assignments.iter().filter_map(|assignment| assignment.order);
+        orders.map(|order| order.generation).max() > Some(self.finished)
     }
 
     /// Lets one second pass, and returns whether its process has started.
     pub(super) fn age(&mut self, serves_at: u64) -> bool {
         self.keeper.logic.now += Duration::from_secs(1);
+        if self.has_turn() {
+            let Running { member, agent, .. } = &self.keeper.logic;
+            let reported = member.report(agent).into_iter().flatten().map(|patch| patch.generation);
+            self.finished = reported.fold(self.finished, Generation::max);
+        }
         if let Some(run) = &mut self.run {
             run.age += 1;
             return false;
