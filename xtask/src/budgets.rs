@@ -3,14 +3,16 @@
 use crate::source::Source;
 
 /// The beginnings of the paths of the search for old state, below `crates/core/suture-`.
-const ANALYSIS: [&str; 14] = [
+const ANALYSIS: [&str; 16] = [
     "change/src/control",
     "change/src/paths",
     "classes/src/moved_steps",
     "classes/src/state",
     "diff/src/compare/old_state",
     "diff/src/formulas",
+    "flow/src",
     "go/src/analysis",
+    "go/src/arch/x86_64/formulas",
     "go/src/changes/copies",
     "go/src/changes/counts",
     "go/src/changes/local_constants",
@@ -19,9 +21,9 @@ const ANALYSIS: [&str; 14] = [
     "go/src/changes/recomputed",
     "go/src/changes/repairs",
 ];
-const ANALYSIS_LINES_MAX: usize = 17_853;
+const ANALYSIS_LINES_MAX: usize = 17_995;
 /// How many files outside an `arch` module may decode x86.
-const DECODERS_MAX: usize = 55;
+const DECODERS_MAX: usize = 52;
 
 pub(crate) fn check(files: &[Source]) -> Vec<String> {
     let product = || files.iter().filter(|file| file.path.starts_with("crates/") && !file.is_test());

@@ -3,7 +3,7 @@
 use crate::source::{Source, find};
 
 /// The crates that know how a process is patched.
-const ENGINES: [&str; 10] = [
+const ENGINES: [&str; 11] = [
     "suture-change",
     "suture-classes",
     "suture-classfile",
@@ -11,6 +11,7 @@ const ENGINES: [&str; 10] = [
     "suture-delta",
     "suture-diff",
     "suture-elf",
+    "suture-flow",
     "suture-go",
     "suture-livepatch",
     "suture-process",

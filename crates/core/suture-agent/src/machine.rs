@@ -270,7 +270,8 @@ impl Agent {
         for digest in running {
             on_since.entry(digest.to_owned()).or_insert(now);
         }
-        self.processes.insert(process.pid, TrackedProcess { process, order, refusals, on_since, spared, life });
+        self.processes
+            .insert(process.pid, TrackedProcess { process, order, refusals, on_since, spared, life });
     }
 
     fn checked(

@@ -124,11 +124,6 @@ pub(crate) fn is_shared_map(name: &str) -> bool {
     ["sync.(*Map).", "internal/sync.(*HashTrieMap["].iter().any(|start| name.starts_with(start))
 }
 
-/// Whether it parses a text into the variables that its last arguments point to.
-pub(crate) fn scans(name: &str) -> bool {
-    name.starts_with("fmt.Sscan") || name.starts_with("fmt.Fscan")
-}
-
 /// Whether a function of the runtime can send to a channel.
 pub(crate) fn sends(name: &str) -> bool {
     matches!(name, "runtime.chansend1" | "runtime.selectnbsend" | "runtime.selectgo")
@@ -150,12 +145,6 @@ pub(crate) fn is_constructor(name: &str) -> bool {
             first.eq_ignore_ascii_case(word) && !rest.starts_with(char::is_lowercase)
         })
     })
-}
-
-/// Whether the name of a function says that it adds to a queue.
-pub(crate) fn is_push(name: &str) -> bool {
-    let own = name.rsplit('.').next().unwrap_or_default();
-    ["push", "enqueue"].iter().any(|word| own.eq_ignore_ascii_case(word))
 }
 
 /// The package of a function, a variable or a type with a name. Types of the language have an empty one.

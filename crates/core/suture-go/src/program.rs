@@ -7,8 +7,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use suture_delta::model::JUMP_LEN;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_elf::Build;
+use suture_flow::Place;
 
-use crate::arch::{self, Jump, Place, Trampoline};
+use crate::arch::{self, Jump, Trampoline};
 use crate::bytes::equal_outside;
 use crate::debug::Facts;
 use crate::error::GoError;

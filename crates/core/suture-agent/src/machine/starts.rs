@@ -138,7 +138,8 @@ impl Agent {
             for (digest, runs, is_starting) in &bundles {
                 let is_left_out = self.is_left_out(digest, &known);
                 // It may have joined its group by the time that the reason passes.
-                if let Some(own) = self.processes.get_mut(&known.process.pid).filter(|_| is_left_out && !runs) {
+                if let Some(own) = self.processes.get_mut(&known.process.pid).filter(|_| is_left_out && !runs)
+                {
                     own.spared.insert(digest.clone());
                 }
                 if self

@@ -151,7 +151,9 @@ fn event(event: &Event) -> Option<String> {
         Event::Accepted(signed) if signed.by == SERVER && signed.request == Request::Pause => {
             format!("the server paused the rollout: {}", signed.reason)
         }
-        Event::OrderExpired(node) => format!("{node} has started without the patch, and waits for a new order"),
+        Event::OrderExpired(node) => {
+            format!("{node} has started without the patch, and waits for a new order")
+        }
         Event::Replaced(node) => format!("{node} starts afresh, because a machine has taken its name"),
         Event::Recognized(node) => format!("{node} has what it had before, and continues from there"),
         Event::AttemptFailed(node, why) => format!("{node} didn't get the patch: {why}"),

@@ -1,9 +1,10 @@
 //! Proves that a function value doesn't outlive the call that takes it. Any doubt counts against that.
 
 use rustc_hash::FxHashSet;
+use suture_flow::{Action, CLOSURE, Place, Program as _};
 
+use super::dispatch::calls_value;
 use super::{Analysis, passing};
-use crate::arch::{Action, CLOSURE, Place};
 use crate::link_map::Id;
 use crate::names;
 
@@ -24,11 +25,11 @@ impl Analysis<'_, '_> {
                 continue;
             }
             let (body, mut arguments) = (self.body(user), Vec::new());
-            for (at, place) in body.possible_uses(origin, place) {
+            for (at, place) in body.possible_uses((origin, place)) {
                 match (body.steps[at].action, body.target(at)) {
                     (Action::Load | Action::Compare, _) => {}
                     (Action::Call, None)
-                        if body.calls_value(at) && body.origins(at, CLOSURE) == [(origin, value.2)] => {}
+                        if calls_value(&body, at) && body.origins(at, CLOSURE) == [(origin, value.2)] => {}
                     (Action::Call, Some(callee)) if self.takes_function(callee, place) => {
                         arguments.push(place);
                         open.push((callee, None, self.body(callee).inside(place)));
@@ -40,11 +41,11 @@ impl Analysis<'_, '_> {
             let is_private = |place: Place| {
                 let Place::Slot(offset) = place else { return true };
                 arguments.contains(&place)
-                    || body.is_argument(offset) && body.steps.iter().all(|step| step.address != Some(offset))
+                    || offset >= body.frame_size && body.steps.iter().all(|step| step.address != Some(offset))
             };
             // The results of an inlined function are unknown, and may hold the value.
             if self.program.facts.is_inlined(self.program.symbol(user).address)
-                || !body.places(origin, place).all(is_private)
+                || !body.places((origin, place)).all(is_private)
             {
                 return false;
             }

@@ -1,9 +1,10 @@
 //! Matches the sends to a channel with the places that receive from it.
 
-use super::body::Origin;
+use suture_flow::{Action, Body, Origin, PASSED, Place, Program as _, Received};
+
+use super::Analysis;
 use super::fields::Source;
-use super::{Analysis, Body};
-use crate::arch::{self, Action, PASSED, Place};
+use crate::arch;
 use crate::link_map::Id;
 use crate::names;
 
@@ -20,32 +21,19 @@ struct Transfer {
     element: Option<u64>,
 }
 
-/// A place where a function has received a value.
-pub(super) struct Received {
-    pub(super) function: Id,
-    pub(super) at: usize,
-    pub(super) place: Place,
-    /// Whether it only takes what the channel already holds, as the user of a free list does.
-    pub(super) is_polled: bool,
-}
-
 fn count(body: &Body<'_>, call: usize, argument: Place) -> u64 {
-    let origins = body.origins(call, argument).into_iter();
-    origins.filter_map(|(from, _)| Some(body.steps[from?].number)).max().unwrap_or(0)
+    body.makers(call, argument).map(|from| body.steps[from].number).max().unwrap_or(0)
 }
 
 /// The channels from which a call receives, with the slots of the messages. A `select` lists its sends first.
-pub(super) fn received(body: &Body<'_>, call: usize) -> Vec<(Place, Option<u64>)> {
+pub(super) fn received(body: &Body<'_>, call: usize) -> Vec<(Place, Option<Place>)> {
     let sends = if body.callee(call) == SELECT { count(body, call, PASSED[3]) } else { 0 };
     let all = transfers(body, call).into_iter().skip(sends as usize);
-    all.filter(|transfer| transfer.element.is_some())
-        .map(|transfer| (transfer.place, transfer.element))
-        .collect()
+    all.filter_map(|transfer| Some((transfer.place, Some(Place::Slot(transfer.element?))))).collect()
 }
 
 fn transfers(body: &Body<'_>, call: usize) -> Vec<Transfer> {
-    let address =
-        |at, place| body.origins(at, place).into_iter().find_map(|(from, _)| body.steps[from?].address);
+    let address = |at, place| body.makers(at, place).find_map(|from| body.steps[from].address);
     let transfer = |channel, element| Transfer {
         channel: body.origins(call, channel),
         place: channel,
@@ -77,8 +65,10 @@ impl<'p> Analysis<'p, '_> {
     pub(crate) fn sends_to(&self, sender: Id, receiver: Id) -> bool {
         let channels = |function: Id, is_meant: fn(&str) -> bool| {
             let body = self.body(function);
-            let all =
-                body.calls().filter(|at| is_meant(body.callee(*at))).flat_map(|at| transfers(&body, at));
+            let all = body
+                .all(Action::Call)
+                .filter(|at| is_meant(body.callee(*at)))
+                .flat_map(|at| transfers(&body, at));
             // A channel without data only signals an end.
             all.filter_map(|transfer| self.channel(function, &transfer))
                 .filter(|(_, kind)| *kind != "struct {}")
@@ -113,20 +103,17 @@ impl<'p> Analysis<'p, '_> {
         // Channels of the language's own types are everywhere, so only their variables and fields identify them.
         let is_declared =
             element.contains('.') && !names::is_standard(element.trim_start_matches(['*', '[', ']']));
-        let packages = [
-            names::package(self.name(function)),
-            names::package(element.trim_start_matches(['*', '[', ']'])),
-        ];
+        let packages = [self.package(function), names::package(element.trim_start_matches(['*', '[', ']']))];
         let is_near = |user: &Id| {
             self.is_function(*user)
-                && (packages.contains(&names::package(self.name(*user)))
+                && (packages.contains(&self.package(*user))
                     || holder.is_some_and(|own| own.is_near(self, *user)))
         };
         let mut found = Vec::new();
         for runtime in names::RECEIVERS.iter().filter_map(|name| self.program.find(name, false)) {
             for user in self.users(runtime).filter(is_near) {
                 let body = self.body(user);
-                for at in body.steps_with(runtime).filter(|at| body.steps[*at].action == Action::Call) {
+                for at in body.steps_with(runtime).filter(|at| body.is(*at, Action::Call)) {
                     for transfer in transfers(&body, at) {
                         let is_same = self.channel(user, &transfer).is_some_and(|(source, kind)| {
                             kind == element
@@ -137,12 +124,7 @@ impl<'p> Analysis<'p, '_> {
                         let first =
                             transfer.element.filter(|_| is_same).map(|first| first.wrapping_add(start));
                         let places = first.into_iter().flat_map(|first| arch::slots(first, len));
-                        found.extend(places.map(|place| Received {
-                            function: user,
-                            at,
-                            place,
-                            is_polled: body.callee(at) == POLL,
-                        }));
+                        found.extend(places.map(|place| (user, (at, place), body.callee(at) == POLL)));
                     }
                 }
             }

@@ -7,17 +7,15 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use suture_flow::{Action, Body, CLOSURE, Effect, Origin, PASSED, Place, Program as _, Site, reach};
 
 use super::Analysis;
-use super::body::Origin;
 use super::fields::{Field, Holder};
-use crate::arch::{self, Action, CLOSURE, PASSED};
+use crate::arch;
 use crate::descriptor::{Descriptor, ITAB_METHODS, Method};
 use crate::link_map::{Id, Interface, Kind};
 use crate::names;
 
-/// A function, and one of its steps.
-type Site = (Id, usize);
 type Sites = Rc<BTreeSet<Site>>;
 type CalledValues = Rc<[(usize, Origin)]>;
 /// The calls through the fields with one owner and name.
@@ -32,11 +30,23 @@ pub(super) struct Dispatch<'d> {
     itabs: OnceCell<FxHashMap<&'d str, Vec<Id>>>,
     methods: OnceCell<FxHashMap<&'d [u8], Methods<'d>>>,
     packages: OnceCell<FxHashMap<&'d str, Vec<Id>>>,
-    value_calls: RefCell<FxHashMap<(Id, bool), Sites>>,
+    pub(super) value_calls: RefCell<FxHashMap<(Id, bool), Sites>>,
     called_values: RefCell<FxHashMap<Id, CalledValues>>,
     /// For each package.
     field_calls: RefCell<FxHashMap<String, FieldCalls>>,
-    callees: RefCell<FxHashMap<Site, Vec<Id>>>,
+    pub(super) callees: RefCell<FxHashMap<Site, Vec<Id>>>,
+}
+
+/// For an indirect call: the step that loads its address, the place of the table, and the offset in that.
+pub(crate) fn table_load(body: &Body<'_>, at: usize) -> Option<(usize, Place, u64)> {
+    let address = body.steps[at].reads.first().filter(|_| body.is_indirect(at))?;
+    body.makers(at, *address)
+        .find_map(|load| body.steps[load].pointer.map(|(table, offset)| (load, table, offset)))
+}
+
+/// Whether a step calls a function value, and no method of an interface.
+pub(super) fn calls_value(body: &Body<'_>, at: usize) -> bool {
+    table_load(body, at).is_some_and(|(.., offset)| offset < ITAB_METHODS as u64)
 }
 
 fn is_followed(interface: &Interface<'_>, caller: &str, method: &str) -> bool {
@@ -107,7 +117,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
     /// Whether a step calls one method of an interface. Interfaces share offsets, so a known type has to agree.
     fn calls_method(&self, (function, at): Site, interface: &Interface<'d>, index: usize) -> bool {
         let body = self.body(function);
-        body.table_load(at).is_some_and(|(load, table, offset)| {
+        table_load(&body, at).is_some_and(|(load, table, offset)| {
             let mut sources =
                 body.origins(load, table).into_iter().filter_map(|from| self.source(function, from));
             let is_other = |kind| {
@@ -119,7 +129,9 @@ impl<'p, 'd> Analysis<'p, 'd> {
     }
 
     /// Each method of an interface, with its index and its callers.
-    fn interface_methods(&self) -> impl Iterator<Item = (&'p Interface<'d>, usize, &'d str, &'p [Id])> {
+    pub(super) fn interface_methods(
+        &self,
+    ) -> impl Iterator<Item = (&'p Interface<'d>, usize, &'d str, &'p [Id])> {
         let all = self.program.map.interfaces.iter().flat_map(|interface| {
             let methods = interface.methods.iter().enumerate();
             methods.map(move |(index, (name, _, callers))| (interface, index, *name, &callers[..]))
@@ -138,7 +150,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
             {
                 for caller in callers.iter().filter(|caller| is_followed(caller)) {
                     let body = self.body(*caller);
-                    let calls = body.calls().map(|at| (*caller, at));
+                    let calls = body.all(Action::Call).map(|at| (*caller, at));
                     found.extend(calls.filter(|site| self.calls_method(*site, interface, index)));
                 }
             }
@@ -152,31 +164,25 @@ impl<'p, 'd> Analysis<'p, 'd> {
         let mut takers = BTreeSet::new();
         for user in self.users(function) {
             if !self.is_function(user) {
-                takers.extend(self.users(user).filter(|id| self.is_function(*id)));
-            } else if self.receivers(user, function).iter().any(Option::is_some) {
+                takers.extend(self.using(user));
+            } else if self.takes(user, function) {
                 takers.insert(user);
             }
         }
         let is_near = |id: &Id| {
-            !names::is_standard(self.name(*id))
-                && self.users(*id).chain([*id]).any(|user| takers.contains(&user))
+            !self.is_library(*id) && self.users(*id).chain([*id]).any(|user| takers.contains(&user))
         };
-        let callers = self.users(call).filter(|id| self.is_function(*id)).filter(is_near);
+        let callers = self.using(call).filter(is_near);
         callers.flat_map(|id| self.body(id).steps_with(call).map(|at| (id, at)).collect::<Vec<_>>()).collect()
     }
 
-    /// The functions that an indirect call may reach.
-    pub(super) fn callees(&self, site: Site) -> Vec<Id> {
-        self.dispatch.callees.borrow_mut().entry(site).or_insert_with(|| self.find_callees(site)).clone()
-    }
-
-    fn find_callees(&self, site @ (function, at): Site) -> Vec<Id> {
+    pub(super) fn find_callees(&self, site @ (function, at): Site) -> Vec<Id> {
         let (body, mut found) = (self.body(function), Vec::new());
         // The standard library calls back from everywhere.
-        if names::is_standard(self.name(function)) {
+        if self.is_library(function) {
             return found;
         }
-        if !body.calls_value(at) {
+        if !calls_value(&body, at) {
             for (interface, index, _, callers) in self.interface_methods() {
                 if callers.contains(&function) && self.calls_method(site, interface, index) {
                     let all = self.implementations(interface, index).into_iter();
@@ -199,12 +205,9 @@ impl<'p, 'd> Analysis<'p, 'd> {
                         .is_some_and(|end| end.starts_with(')'))
                 })
             };
-            let is_value = |id: &Id| {
-                self.users(*id).any(|user| {
-                    !self.is_function(user) || self.receivers(user, *id).iter().any(Option::is_some)
-                })
-            };
-            let packages = BTreeSet::from([names::package(self.name(function)), "main"]);
+            let is_value =
+                |id: &Id| self.users(*id).any(|user| !self.is_function(user) || self.takes(user, *id));
+            let packages = BTreeSet::from([self.package(function), "main"]);
             let all = packages.into_iter().flat_map(|package| self.functions_of(package)).copied();
             let all = all.filter(is_candidate).filter(is_value);
             found.extend(all.filter(|id| self.value_calls(*id, true).contains(&site)));
@@ -212,32 +215,18 @@ impl<'p, 'd> Analysis<'p, 'd> {
         found
     }
 
-    /// The calls of a function through its value, which may pass through parameters, results and variables.
-    ///
-    /// Finding those through fields means decoding whole packages.
-    pub(super) fn value_calls(&self, function: Id, has_fields: bool) -> Sites {
-        let mut known = self.dispatch.value_calls.borrow_mut();
-        Rc::clone(
-            known
-                .entry((function, has_fields))
-                .or_insert_with(|| Rc::new(self.find_value_calls(function, has_fields))),
-        )
-    }
-
-    fn find_value_calls(&self, function: Id, has_fields: bool) -> BTreeSet<Site> {
+    /// The value may pass through parameters, results and variables. Following fields means decoding whole packages.
+    pub(super) fn find_value_calls(&self, function: Id, has_fields: bool) -> BTreeSet<Site> {
         let (mut found, mut seen, mut open) =
             (BTreeSet::new(), FxHashSet::default(), Vec::<(Id, Origin)>::new());
         let is_data = |id: &Id| matches!(self.program.symbol(*id).kind, Kind::Variable | Kind::Constant);
-        let tables = super::reach([function], usize::MAX, |id| self.users(id).filter(is_data));
+        let tables = reach([function], usize::MAX, |id| self.users(id).filter(is_data));
         let mut holders: BTreeSet<_> =
             tables.into_iter().filter(|id| self.is_variable(*id)).map(Holder::Variable).collect();
         let mut packages = BTreeSet::new();
-        let is_taker = |user: &Id| {
-            self.is_function(*user) && self.receivers(*user, function).iter().any(Option::is_some)
-        };
-        for user in self.users(function).filter(is_taker) {
+        for user in self.users(function).filter(|user| self.takes(*user, function)) {
             let body = self.body(user);
-            for at in body.steps_with(function).filter(|at| body.steps[*at].action != Action::Call) {
+            for at in body.steps_with(function).filter(|at| !body.is(*at, Action::Call)) {
                 open.extend(body.steps[at].writes.iter().map(|place| (user, (Some(at), *place))));
             }
         }
@@ -246,12 +235,12 @@ impl<'p, 'd> Analysis<'p, 'd> {
                 continue;
             }
             let body = self.body(user);
-            packages.insert(names::package(self.name(user)));
+            packages.insert(self.package(user));
             found.extend(
                 self.called_values(user).iter().filter(|(_, from)| *from == value).map(|(at, _)| (user, *at)),
             );
             let is_code = origin.is_some_and(|at| body.target(at) == Some(function));
-            for (at, place) in body.uses(origin, place) {
+            for (at, place) in body.uses((origin, place)) {
                 let step = &body.steps[at];
                 match (step.action, body.target(at), step.pointer) {
                     (Action::Store, ..) if !step.reads.contains(&place) => {}
@@ -264,9 +253,9 @@ impl<'p, 'd> Analysis<'p, 'd> {
                             // The object that begins with the address of the code is the closure.
                             None if is_code
                                 && offset == 0
-                                && owners
-                                    .iter()
-                                    .any(|(from, _)| from.is_some_and(|from| body.allocates(from))) =>
+                                && owners.iter().any(|(from, _)| {
+                                    from.is_some_and(|from| body.does(from, Effect::Allocates))
+                                }) =>
                             {
                                 open.extend(owners.into_iter().map(|owner| (user, owner)));
                             }
@@ -275,7 +264,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
                             ),
                         }
                     }
-                    (Action::Call, Some(callee), _) if !names::is_standard(self.name(callee)) => {
+                    (Action::Call, Some(callee), _) if !self.is_library(callee) => {
                         open.push((callee, (None, self.body(callee).inside(place))));
                     }
                     (Action::Return, ..) if PASSED.contains(&place) => {
@@ -291,7 +280,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
         {
             match holder {
                 Holder::Variable(id) => {
-                    for reader in self.users(id).filter(|user| self.is_function(*user)) {
+                    for reader in self.using(id) {
                         let calls = self.called_values(reader);
                         let held = calls.iter().filter(|(_, from)| self.is_from(reader, *from, id));
                         found.extend(held.map(|(at, _)| (reader, *at)));
@@ -314,7 +303,7 @@ impl<'p, 'd> Analysis<'p, 'd> {
                 return CalledValues::default();
             }
             let body = self.body(function);
-            let calls = body.calls().filter(|at| body.calls_value(*at));
+            let calls = body.all(Action::Call).filter(|at| calls_value(&body, *at));
             calls.flat_map(|at| body.origins(at, CLOSURE).into_iter().map(move |from| (at, from))).collect()
         };
         Rc::clone(self.dispatch.called_values.borrow_mut().entry(function).or_insert_with(find))

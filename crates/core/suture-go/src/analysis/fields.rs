@@ -1,10 +1,9 @@
 //! Names the variable or field that a value is in, where the debug information gives the type of its pointer.
 
 use rustc_hash::FxHashSet;
+use suture_flow::{Action, Effect, Origin, Program as _};
 
-use super::body::Origin;
 use super::{Analysis, passing};
-use crate::arch::{Action, PASSED};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -40,7 +39,7 @@ impl Holder<'_> {
     pub(super) fn is_near(self, analysis: &Analysis<'_, '_>, function: Id) -> bool {
         match self {
             Self::Variable(id) => analysis.program.users(id).contains(&function),
-            Self::Field(field) => names::package(field.owner) == names::package(analysis.name(function)),
+            Self::Field(field) => names::package(field.owner) == analysis.package(function),
         }
     }
 }
@@ -63,8 +62,8 @@ impl<'p> Analysis<'p, '_> {
             move |(origin, _): &Origin| {
                 let (at, step) = ((*origin)?, &body.steps[(*origin)?]);
                 let base = match step.action {
-                    Action::Call => body.callee(at).starts_with("runtime.mapa").then_some(PASSED[1]),
-                    _ => step.pointer.map(|(base, _)| base).or(step.reads.first().copied()),
+                    Action::Call => body.argument(at, Effect::Indexes),
+                    _ => step.base().or(step.reads.first().copied()),
                 };
                 body.origins(at, base?).first().copied()
             }
@@ -80,11 +79,9 @@ impl<'p> Analysis<'p, '_> {
             let Some(at) = origin else { return passed(function, false) };
             match body.target(at) {
                 Some(id) if self.is_variable(id) => {
-                    Some(Source { holder: Some(Holder::Variable(id)), kind: self.type_of(id) })
+                    Some(Source { holder: Some(Holder::Variable(id)), kind: self.declared_type(id) })
                 }
-                Some(id) if !names::is_runtime(self.name(id)) && body.steps[at].action == Action::Call => {
-                    passed(id, true)
-                }
+                Some(id) if !self.is_runtime(id) && body.is(at, Action::Call) => passed(id, true),
                 Some(_) => None,
                 None => self
                     .field(function, at)
@@ -128,15 +125,14 @@ impl<'p> Analysis<'p, '_> {
         };
         let Some(at) = origin else { return passed(function, false) };
         match (body.steps[at].action, body.target(at)) {
-            (Action::Call, _) if body.allocates(at) => {
-                let arguments = body.steps[at].reads.iter().flat_map(|place| body.origins(at, *place));
-                let mut symbols = arguments.filter_map(|(from, _)| body.target(from?));
-                Some(names::of_type(
-                    self.name(symbols.find(|id| self.program.symbol(*id).kind == Kind::Type)?),
-                ))
+            (Action::Call, _) if body.does(at, Effect::Allocates) => {
+                let mut symbols = body.operands(at).filter_map(|from| body.target(from));
+                symbols
+                    .find(|id| self.program.symbol(*id).kind == Kind::Type)
+                    .map(|id| names::of_type(self.name(id)))
             }
             (Action::Call, Some(callee)) => passed(callee, true),
-            (Action::Load, Some(variable)) => self.type_of(variable).strip_prefix('*'),
+            (Action::Load, Some(variable)) => self.declared_type(variable).strip_prefix('*'),
             (Action::Load, None) => self.field_within(function, at, seen)?.kind.strip_prefix('*'),
             _ => None,
         }

@@ -5,10 +5,9 @@
 use std::collections::BTreeSet;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use suture_flow::{Action, Body, Origin, PASSED, Place, Program as _};
 
-use super::body::Origin;
-use super::{Analysis, Body};
-use crate::arch::{Action, PASSED, Place};
+use super::{Analysis, table_load};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -51,6 +50,14 @@ pub(crate) struct Output<'d> {
 }
 
 impl Output<'_> {
+    pub(crate) fn has_parameter(&self) -> bool {
+        self.inputs.iter().any(|input| matches!(input, Input::Parameter(_)))
+    }
+
+    pub(crate) fn is_constant(&self) -> bool {
+        self.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)))
+    }
+
     pub(crate) fn is_among(&self, others: &[Self]) -> bool {
         others.iter().any(|other| other.sink == self.sink && other.inputs == self.inputs)
     }
@@ -75,7 +82,7 @@ impl<'d> Analysis<'_, 'd> {
                 || callee.contains(".mapassign")
                 || callee == "runtime.newproc"
                 || names::sends(callee);
-            match (step.action, body.targets[at], step.pointer) {
+            match (step.action, body.steps[at].symbol, step.pointer) {
                 (Action::Store, Some((_, name)), _) => all.push(slicer.stored(at, Sink::Variable(name))),
                 (Action::Store, _, Some((base, offset))) if !is_barrier_buffer(&body, at, base) => {
                     all.push(slicer.stored(at, Sink::Field(offset)));
@@ -87,13 +94,13 @@ impl<'d> Analysis<'_, 'd> {
                             Place::Slot(_) if names::sends(callee) => Sink::Argument(callee, IN_FRAME),
                             _ => Sink::Argument(callee, place),
                         };
-                        let parts = body.lent(at, place).chain([place]);
+                        let parts = step.lent(place).chain([place]);
                         let origins = parts.flat_map(|part| body.origins(at, part)).collect();
                         all.push(Output { place, ..slicer.output(at, sink, origins) });
                     }
                 }
                 (Action::Call, None, _) => {
-                    let Some((.., offset)) = body.table_load(at) else { continue };
+                    let Some((.., offset)) = table_load(&body, at) else { continue };
                     // The arguments end before the first register that an earlier call has overwritten.
                     for place in PASSED {
                         let origins = body.origins(at, place);
@@ -122,8 +129,9 @@ impl<'d> Analysis<'_, 'd> {
 }
 
 pub(crate) fn is_barrier_buffer(body: &Body<'_>, at: usize, base: Place) -> bool {
-    let mut targets = body.origins(at, base).into_iter().filter_map(|(origin, _)| body.targets[origin?]);
-    targets.any(|(_, name)| name.contains("gcWriteBarrier"))
+    body.makers(at, base)
+        .filter_map(|origin| body.steps[origin].symbol)
+        .any(|(_, name)| name.contains("gcWriteBarrier"))
 }
 
 impl<'d> Slicer<'_, 'd> {
@@ -155,7 +163,7 @@ impl<'d> Slicer<'_, 'd> {
             let is_set = step.action == Action::Store && (step.number != 0 || !step.reads.is_empty());
             inputs.extend(step.pointer.filter(|_| is_set).map(|(_, offset)| Input::Field(offset)));
             // That address only stands for an empty value.
-            if let Some((id, _)) = body.targets[origin].filter(|(_, name)| *name != "runtime.zerobase") {
+            if let Some((id, _)) = body.steps[origin].symbol.filter(|(_, name)| *name != "runtime.zerobase") {
                 let symbol = program.symbol(id);
                 functions
                     .extend((symbol.kind == Kind::Function && step.action != Action::Call).then_some(id));
@@ -191,12 +199,15 @@ fn operands(body: &Body<'_>, at: usize) -> Vec<Origin> {
     if step.action == Action::Call && body.callee(at) != "runtime.growslice" {
         let fills = |(user, place): &(usize, Place)| {
             let step = &body.steps[*user];
-            step.action == Action::Store && step.pointer.is_some_and(|(base, _)| base == *place)
+            step.action == Action::Store && step.base() == Some(*place)
                 || body.callee(*user).starts_with("runtime.mapassign") && *place == PASSED[1]
                 || body.callee(*user).contains(").Set") && *place == PASSED[0]
         };
         all.extend(
-            body.uses(Some(at), PASSED[0]).into_iter().filter(fills).map(|(user, place)| (Some(user), place)),
+            body.uses((Some(at), PASSED[0]))
+                .into_iter()
+                .filter(fills)
+                .map(|(user, place)| (Some(user), place)),
         );
     }
     all

@@ -1,6 +1,8 @@
 //! Places the parameters and results of a function in registers and on the stack (`cmd/compile/abi-internal.md`).
 
-use crate::arch::{self, FLOATS, PASSED, Place};
+use suture_flow::{PASSED, Place};
+
+use crate::arch::{self, FLOATS};
 use crate::link_map::Id;
 use crate::program::Program;
 
@@ -19,7 +21,7 @@ pub(super) fn typed<'p>(
     let (mut places, mut stack) = (Vec::new(), 0_u64);
     // Results follow the parameters on the stack, but begin with the first register again.
     for are_results in [false, true].into_iter().take(1 + usize::from(is_result)) {
-        let (mut free, mut floats) = (&PASSED[..], FLOATS.iter());
+        let (mut free, mut floats) = (&PASSED[..], FLOATS.map(Place::Register));
         let kinds = signature.iter().filter(|parameter| parameter.is_result == are_results);
         let dictionary = (has_hidden_dictionary && !are_results).then_some("uintptr");
         places.clear();
@@ -27,7 +29,9 @@ pub(super) fn typed<'p>(
             if let Some([integers, reals]) = program.facts.registers(kind)
                 && let Some((taken, rest)) = free.split_at_checked(integers)
             {
-                places.extend(taken.iter().chain(floats.by_ref().take(reals)).map(|place| (*place, kind)));
+                places.extend(
+                    taken.iter().copied().chain(floats.by_ref().take(reals)).map(|place| (place, kind)),
+                );
                 free = rest;
             } else {
                 let size = program.facts.size(kind).min(u32::MAX.into()).next_multiple_of(8);

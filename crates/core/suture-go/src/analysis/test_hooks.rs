@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{Analysis, reach};
-use crate::arch::{Action, Place};
+use suture_flow::{Action, Operator, Place, Program as _, reach};
+
+use super::Analysis;
 use crate::link_map::Id;
 use crate::names;
 
@@ -21,19 +22,21 @@ impl Analysis<'_, '_> {
                 let step = &body.steps[test];
                 let mut loads = step.reads.iter().flat_map(|place| body.origins(test, *place));
                 (step.action, step.number) == (Action::Compare, 0)
-                    && (step.pointer.is_none() && body.targets[test].is_none() && !step.reads.is_empty()
+                    && (step.pointer.is_none() && body.steps[test].symbol.is_none() && !step.reads.is_empty()
                         || self.reads_unset_hook(function, test))
                     && loads.all(|(load, _)| {
                         load.is_some_and(|load| {
-                            body.steps[load].action == Action::Load && self.reads_unset_hook(function, load)
+                            body.is(load, Action::Load) && self.reads_unset_hook(function, load)
                         })
                     })
             })
         };
         reach((!body.steps.is_empty()).then_some(0), usize::MAX, |at| {
-            match (body.steps[at].jumps_if_equal, &body.next[at][..]) {
-                (Some(jumps), ways @ [_, _]) if body.origins(at, Place::Flags).iter().all(is_nil) => {
-                    vec![ways[usize::from(jumps)]]
+            match (body.steps[at].operator, &body.next[at][..]) {
+                (Some(test @ (Operator::IfEqual | Operator::IfUnequal)), ways @ [_, _])
+                    if body.origins(at, Place::Flags).iter().all(is_nil) =>
+                {
+                    vec![ways[usize::from(test == Operator::IfEqual)]]
                 }
                 (_, ways) => ways.to_vec(),
             }
@@ -41,7 +44,7 @@ impl Analysis<'_, '_> {
     }
 
     fn reads_unset_hook(&self, function: Id, at: usize) -> bool {
-        if let Some((variable, name)) = self.body(function).targets[at] {
+        if let Some((variable, name)) = self.body(function).steps[at].symbol {
             let is_read = |(user, at): (Id, usize)| {
                 matches!(self.body(user).steps[at].action, Action::Load | Action::Compare)
             };
@@ -50,11 +53,11 @@ impl Analysis<'_, '_> {
                 && self.sites(variable).into_iter().all(is_read);
         }
         self.field(function, at).filter(|field| is_hook(field.name)).is_some_and(|field| {
-            let offset = self.body(function).steps[at].pointer.map(|(_, offset)| offset);
+            let offset = self.body(function).steps[at].offset();
             !self.functions_of(names::package(field.owner)).iter().any(|user| {
                 self.body(*user).steps.iter().enumerate().any(|(at, step)| {
                     step.action == Action::Store
-                        && step.pointer.map(|(_, own)| own) == offset
+                        && step.offset() == offset
                         && self.field(*user, at) == Some(field)
                 })
             })

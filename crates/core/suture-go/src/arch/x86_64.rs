@@ -1,6 +1,7 @@
 //! Reads and writes the x86-64 code of Go functions.
 
 mod blocks;
+mod formulas;
 mod operations;
 mod trampoline;
 mod wake;
@@ -11,9 +12,8 @@ use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKi
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
 
-pub(crate) use operations::{
-    Action, BARRIER_BUFFER, CLOSURE, FLOATS, Operation, PASSED, Place, is_negative, operations, slots,
-};
+pub(crate) use formulas::Function;
+pub(crate) use operations::{BARRIER_BUFFER, Decoded, FLOATS, is_negative, operations, register, slots};
 pub(crate) use trampoline::{Destination, Jump, Trampoline};
 pub(crate) use wake::{Wake, WakeField};
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use suture_flow::{Action, Body, Effect, Keeper, PASSED, Phases as _, Place, Program as _, Search, reach};
+
 use super::edits::{Edit, Edits};
-use crate::analysis::{Analysis, Body, Input, Keeper, Output, Search, Sink, is_barrier_buffer, reach};
-use crate::arch::{Action, PASSED, Place};
+use crate::analysis::{Analysis, Input, Output, Sink, is_barrier_buffer};
 use crate::link_map::Id;
 use crate::names;
 
@@ -17,14 +18,10 @@ enum Route {
 }
 
 fn route(body: &Body<'_>, store: usize) -> Route {
-    let origins = body.steps[store].pointer.map(|(base, _)| body.origins(store, base)).unwrap_or_default();
-    if origins.iter().any(|(origin, _)| origin.is_none()) {
+    let is_passed = |base| body.origins(store, base).iter().any(|(origin, _)| origin.is_none());
+    if body.steps[store].base().is_some_and(is_passed) {
         Route::Parameter
-    } else if origins
-        .iter()
-        .filter_map(|origin| origin.0)
-        .any(|at| body.callee(at).starts_with("runtime.mapassign"))
-    {
+    } else if body.objects(store).any(|at| body.does(at, Effect::Assigns)) {
         Route::MapEntry
     } else {
         Route::Other
@@ -47,9 +44,7 @@ fn plain(body: &Body<'_>, output: &Output<'_>) -> Option<Plain> {
         places.iter().flat_map(|place| body.origins(output.at, *place)).map(|(origin, _)| origin).collect();
     match origins[..] {
         _ if !matches!(Vec::from_iter(&output.inputs)[..], [Input::Parameter(_)]) => None,
-        [Some(at)] if body.steps[at].action == Action::Load => {
-            body.steps[at].pointer.map(|(_, offset)| Plain::Field(offset))
-        }
+        [Some(at)] if body.is(at, Action::Load) => body.steps[at].offset().map(Plain::Field),
         _ => origins.iter().all(Option::is_none).then_some(Plain::Parameter),
     }
 }
@@ -81,7 +76,7 @@ fn new_helpers(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<Id> {
 /// Whether a store or the call of a setter keeps an input of its function, and the fix no longer puts it there.
 pub(super) fn is_dropped(edits: &Edits<'_, '_>, edit: &Edit<'_>, output: &Output<'_>) -> bool {
     let [old, new] = &edits.sides;
-    if !output.inputs.iter().any(|input| matches!(input, Input::Parameter(_))) {
+    if !output.has_parameter() {
         return false;
     }
     let (before, after) = (old.body(edit.ids[0]), new.body(edit.ids[1]));
@@ -118,9 +113,7 @@ pub(super) fn is_dropped(edits: &Edits<'_, '_>, edit: &Edit<'_>, output: &Output
     // A constant clears a copy. The length that `append` raises by one may be known to the compiler.
     let is_count = output.inputs.contains(&Input::Number(1));
     let replaces = |other: &Output<'_>| {
-        sinks.contains(&other.sink)
-            && (!other.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)))
-                || is_count && !other.inputs.is_empty())
+        sinks.contains(&other.sink) && (!other.is_constant() || is_count && !other.inputs.is_empty())
     };
 
     let is_same = |other: &Output<'_>| {
@@ -171,7 +164,7 @@ pub(super) fn keepers<'o, 'd: 'o>(
 /// The variable or field that a step writes.
 pub(super) fn written<'d>(body: &Body<'d>, at: usize) -> Option<Sink<'d>> {
     let step = Some(&body.steps[at]).filter(|step| matches!(step.action, Action::Store | Action::Update))?;
-    body.targets[at].map(|(_, name)| Sink::Variable(name)).or(step
+    body.steps[at].symbol.map(|(_, name)| Sink::Variable(name)).or(step
         .pointer
         .filter(|(base, _)| !is_barrier_buffer(body, at, *base))
         .map(|(_, offset)| Sink::Field(offset)))
@@ -179,16 +172,14 @@ pub(super) fn written<'d>(body: &Body<'d>, at: usize) -> Option<Sink<'d>> {
 
 /// The function that a step calls and its store, if it does nothing else.
 fn setter(analysis: &Analysis<'_, '_>, body: &Body<'_>, at: usize) -> Option<(Id, usize)> {
-    let id = body
-        .target(at)
-        .filter(|_| body.steps[at].action == Action::Call && !names::is_standard(body.callee(at)))?;
-    let calls_others = analysis
-        .targets(id)
-        .any(|callee| analysis.is_function(callee) && !names::is_runtime(analysis.name(callee)));
+    let id = body.target(at).filter(|_| body.is(at, Action::Call) && !names::is_standard(body.callee(at)))?;
+    let calls_others =
+        analysis.targets(id).any(|callee| analysis.is_function(callee) && !analysis.is_runtime(callee));
     let setter = (!calls_others).then(|| analysis.body(id))?;
     let mut stores = (0..setter.steps.len()).filter(|at| written(&setter, *at).is_some());
     let store = stores.next()?;
-    (stores.next().is_none() && setter.calls().all(|call| !setter.is_indirect(call))).then_some((id, store))
+    (stores.next().is_none() && setter.all(Action::Call).all(|call| !setter.is_indirect(call)))
+        .then_some((id, store))
 }
 
 /// The steps that set bits, or call a setter of one field, where the new version leaves that field alone.
@@ -196,12 +187,12 @@ fn dropped_flags(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<usize> {
     let ([old, new], [before, after]) = (&edits.sides, edit.ids);
     let body = old.body(before);
     let flag = |at: usize| match &body.steps[at] {
-        step if step.action == Action::Update && step.lowers.is_none() => Some((at, written(&body, at)?)),
+        step if step.action == Action::Update && step.lowers().is_none() => Some((at, written(&body, at)?)),
         _ => {
             let (setter, store) = setter(old, &body, at)?;
             let is_gone = new.targets(after).all(|id| new.name(id) != body.callee(at));
             let setter =
-                Some(old.body(setter)).filter(|setter| is_gone && setter.steps[store].lowers.is_none())?;
+                Some(old.body(setter)).filter(|setter| is_gone && setter.steps[store].lowers().is_none())?;
             Some((at, written(&setter, store)?))
         }
     };
@@ -209,9 +200,8 @@ fn dropped_flags(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<usize> {
     for function in [after].into_iter().chain(new_helpers(edits, edit)) {
         flags.retain(|(was, sink)| {
             let (fixed, old_step) = (new.body(function), &body.steps[*was]);
-            let has_bits = |at: usize| {
-                fixed.steps[at].action != Action::Update || old_step.number & !fixed.steps[at].number == 0
-            };
+            let has_bits =
+                |at: usize| !fixed.is(at, Action::Update) || old_step.number & !fixed.steps[at].number == 0;
             !(0..fixed.steps.len()).any(|at| written(&fixed, at) == Some(*sink) && has_bits(at))
         });
     }
@@ -219,7 +209,7 @@ fn dropped_flags(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> Vec<usize> {
 }
 
 fn moves(body: &Body<'_>) -> impl Iterator<Item = usize> {
-    body.calls().filter(|at| body.callee(*at) == "runtime.memmove")
+    body.all(Action::Call).filter(|at| body.callee(*at) == "runtime.memmove")
 }
 
 /// For each `copy` into a field of a parameter, the step that finds the field, and the place of that parameter.
@@ -229,8 +219,8 @@ fn array_copies(analysis: &Analysis<'_, '_>, function: Id) -> Vec<(usize, Place)
         let [(Some(at), _)] = body.origins(call, PASSED[0])[..] else { return None };
         let step =
             Some(&body.steps[at]).filter(|step| step.action != Action::Call && step.reads.len() <= 1)?;
-        let base = step.pointer.map(|(base, _)| base).or(step.reads.first().copied())?;
-        body.origins(at, base).iter().all(|(origin, _)| origin.is_none()).then_some((at, base))
+        let base = step.base().or(step.reads.first().copied())?;
+        body.is_parameter(at, base).then_some((at, base))
     };
     moves(&body).filter_map(of_parameter).collect()
 }

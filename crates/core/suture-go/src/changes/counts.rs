@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_diff::{DataAction, Options};
+use suture_flow::{Action, Effect, PASSED, Program as _};
 
 use super::RESTART;
 use super::edits::{Edit, Edits};
 use crate::analysis::{Analysis, Field};
-use crate::arch::{self, Action, PASSED, Place};
+use crate::arch;
 use crate::link_map::Id;
 use crate::names;
 
@@ -72,9 +73,7 @@ fn unbalanced<'p, 'd: 'p>(edits: &Edits<'p, 'd>, edit: &Edit<'_>) -> BTreeSet<Ad
             parts[1 - side].iter().flat_map(|id| other.targets(*id)).map(|id| other.name(id)).collect();
         // An old helper, such as `release`, counts if only one version calls it.
         let is_helper = |id: &Id| {
-            analysis.is_function(*id)
-                && !names::is_standard(analysis.name(*id))
-                && !shared.contains(analysis.name(*id))
+            analysis.is_function(*id) && !analysis.is_library(*id) && !shared.contains(analysis.name(*id))
         };
         let helpers = parts[side].iter().flat_map(|id| analysis.targets(*id)).filter(is_helper).collect();
         for function in parts[side].union(&helpers) {
@@ -92,35 +91,28 @@ fn unbalanced<'p, 'd: 'p>(edits: &Edits<'p, 'd>, edit: &Edit<'_>) -> BTreeSet<Ad
 fn adjustment<'p, 'd: 'p>(analysis: &Analysis<'p, 'd>, function: Id, at: usize) -> Option<Adjustment<'p>> {
     let body = analysis.body(function);
     let step = &body.steps[at];
-    let origins = |at: usize, places: &[Place]| -> Vec<usize> {
-        places.iter().flat_map(|place| body.origins(at, *place)).filter_map(|(from, _)| from).collect()
-    };
-    let is_negative = |places: &[Place]| {
-        origins(at, places)
-            .into_iter()
-            .map(|from| &body.steps[from])
-            .any(|from| from.lowers.unwrap_or(arch::is_negative(from.number)))
-    };
+    let is_negative =
+        |from: usize| body.steps[from].lowers().unwrap_or(arch::is_negative(body.steps[from].number));
     let count = |at: usize| {
-        let owners = origins(at, body.steps[at].pointer.map(|(base, _)| base).as_slice());
-        let maps = owners.iter().filter(|from| body.callee(**from).starts_with("runtime.mapa"));
-        let kinds = maps.flat_map(|from| origins(*from, &PASSED[..1]));
-        let symbol = || kinds.chain([at]).chain(owners.clone()).find_map(|from| Some(body.targets[from]?.1));
+        let maps = body.objects(at).filter(|from| body.does(*from, Effect::Indexes));
+        let kinds = maps.flat_map(|from| body.makers(from, PASSED[0]));
+        let symbol =
+            || kinds.chain([at]).chain(body.objects(at)).find_map(|from| Some(body.steps[from].symbol?.1));
         let field = analysis.field(function, at).filter(|field| field.owner != field.kind);
         field
             .map(Count::Field)
             .or_else(|| symbol().filter(|name| !names::is_runtime(name)).map(Count::Symbol))
     };
-    let found = match (step.action, body.targets[at]) {
+    let found = match (step.action, body.steps[at].symbol) {
         (_, Some((_, "sync.(*WaitGroup).Done"))) => (Count::WaitGroup, true),
-        (_, Some((_, "sync.(*WaitGroup).Add"))) => (Count::WaitGroup, is_negative(&PASSED[1..2])),
-        (Action::Update, _) => (count(at)?, step.lowers? != is_negative(&step.reads)),
+        (_, Some((_, "sync.(*WaitGroup).Add"))) => {
+            (Count::WaitGroup, body.makers(at, PASSED[1]).any(is_negative))
+        }
+        (Action::Update, _) => (count(at)?, step.lowers()? != body.operands(at).any(is_negative)),
         (Action::Store, _) => {
-            let sum = origins(at, &step.reads).into_iter().find(|from| body.steps[*from].lowers.is_some())?;
-            let load = origins(sum, &body.steps[sum].reads)
-                .into_iter()
-                .find(|from| body.steps[*from].action == Action::Load)?;
-            (count(at).filter(|own| Some(*own) == count(load))?, body.steps[sum].lowers?)
+            let sum = body.operands(at).find(|from| body.steps[*from].lowers().is_some())?;
+            let load = body.operands(sum).find(|from| body.is(*from, Action::Load))?;
+            (count(at).filter(|own| Some(*own) == count(load))?, body.steps[sum].lowers()?)
         }
         _ => return None,
     };

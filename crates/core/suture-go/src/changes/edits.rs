@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use suture_delta::go::OldCode;
+use suture_flow::{Program as _, reach};
 
 use super::pairs::Pairs;
-use crate::analysis::{Analysis, Output, reach};
+use crate::analysis::{Analysis, Output};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -61,8 +62,7 @@ impl<'p, 'd> Edits<'p, 'd> {
             let name = analysis.name(*id);
             analysis.is_function(*id)
                 && other.namesake(analysis.program.symbol(*id)).is_none()
-                && (!names::is_standard(name)
-                    || names::package(name) == names::package(analysis.name(function)))
+                && (!names::is_standard(name) || names::package(name) == analysis.package(function))
         };
         reach([function], usize::MAX, |id| analysis.targets(id).filter(is_part))
     }
@@ -85,8 +85,7 @@ impl<'p, 'd> Edits<'p, 'd> {
             // Before the switch, a call of a replaced function runs its old code, and repairs nothing.
             let is_current = |id: &Id| is_switched || replaced.iter().all(|(_, after, _)| after != id);
             reach(hook.filter(is_current), usize::MAX, |id| {
-                let is_followed =
-                    new.is_function(id) && (!names::is_standard(new.name(id)) || pairs.old_of(id).is_none());
+                let is_followed = new.is_function(id) && (!new.is_library(id) || pairs.old_of(id).is_none());
                 new.targets(id).filter(move |target| is_followed && is_current(target))
             })
         };

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_diff::{DataAction, Options};
+use suture_flow::{Action, Body, Place, Program as _, reach};
 
 use super::edits::Edits;
 use super::{RESTART, constants};
-use crate::analysis::{Analysis, Body, Field, reach};
-use crate::arch::{Action, Place};
+use crate::analysis::{Analysis, Field};
 use crate::link_map::Id;
 use crate::names;
 
@@ -103,12 +103,12 @@ fn numbers<'p, 'd: 'p>(analysis: &Analysis<'p, 'd>, function: Id) -> BTreeMap<Ce
         // The numbers in a string or a slice are lengths.
         let is_number = |kind: &str| kind != "string" && !kind.starts_with("[]");
         let cell = |at: usize| {
-            if let Some((id, name)) = body.targets[at] {
+            if let Some((id, name)) = body.steps[at].symbol {
                 return (analysis.is_variable(id) && is_number(analysis.type_of(id)))
                     .then_some(Cell::Variable(name));
             }
             let (base, offset) = body.steps[at].pointer?;
-            let mut owners = body.origins(at, base).into_iter().filter_map(|(origin, _)| origin);
+            let mut owners = body.makers(at, base);
             if owners.any(|owner| body.callee(owner).starts_with("runtime.mapa")) {
                 return Some(Cell::Entry(offset));
             }
@@ -122,7 +122,7 @@ fn numbers<'p, 'd: 'p>(analysis: &Analysis<'p, 'd>, function: Id) -> BTreeMap<Ce
                     all.entry(cell).or_default().tested.extend([step.number]);
                 }
                 Action::Load => {
-                    let uses = step.writes.iter().flat_map(|place| body.uses(Some(at), *place));
+                    let uses = body.users(at);
                     let tests =
                         uses.map(|(user, place)| (&body.steps[user], place)).filter(|(user, place)| {
                             user.action == Action::Compare
@@ -142,12 +142,12 @@ fn numbers<'p, 'd: 'p>(analysis: &Analysis<'p, 'd>, function: Id) -> BTreeMap<Ce
 fn in_calls(analysis: &Analysis<'_, '_>, function: Id) -> Numbers {
     let mut all = Numbers::default();
     for body in parts(analysis, function).into_iter().map(|part| analysis.body(part)) {
-        for at in body.calls().filter(|at| !names::is_standard(body.callee(*at))) {
+        for at in body.all(Action::Call).filter(|at| !names::is_standard(body.callee(*at))) {
             let Some(callee) = body.target(at) else { continue };
-            let arguments = analysis.words(callee, false).flat_map(|place| body.origins(at, place));
-            let constants = arguments.filter_map(|(from, _)| from).filter(|from| is_constant(&body, *from));
+            let arguments = analysis.words(callee, false).flat_map(|place| body.makers(at, place));
+            let constants = arguments.filter(|from| is_constant(&body, *from));
             all.stored.extend(constants.map(|from| body.steps[from].number));
-            let uses = analysis.words(callee, true).flat_map(|place| body.uses(Some(at), place));
+            let uses = analysis.words(callee, true).flat_map(|place| body.uses((Some(at), place)));
             let tests = uses
                 .map(|(user, _)| &body.steps[user])
                 .filter(|user| user.action == Action::Compare && user.pointer.is_none());
@@ -160,7 +160,7 @@ fn in_calls(analysis: &Analysis<'_, '_>, function: Id) -> Numbers {
 fn is_constant(body: &Body<'_>, at: usize) -> bool {
     let step = &body.steps[at];
     step.action == Action::Compute
-        && body.targets[at].is_none()
+        && body.steps[at].symbol.is_none()
         && step.address.is_none()
         && step
             .reads
@@ -176,7 +176,7 @@ fn stored(body: &Body<'_>, at: usize) -> Vec<u64> {
         let places = reads
             .iter()
             .filter(move |place| **place != Place::Flags && (step == at || reads.contains(&Place::Flags)));
-        places.flat_map(move |place| body.origins(step, *place)).filter_map(|(origin, _)| origin)
+        places.flat_map(move |place| body.makers(step, *place))
     };
     if body.steps[at].reads.is_empty() {
         return vec![body.steps[at].number];

@@ -11,12 +11,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_flow::{Action, Body, Phases as _, Program as _, reach};
 
 use super::RESTART;
 use super::edits::{Edit, Edits};
 use super::escapes::Uses;
-use crate::analysis::{Analysis, Body, Input, Output, Sink, reach};
-use crate::arch::Action;
+use crate::analysis::{Analysis, Input, Output, Sink};
 use crate::link_map::Id;
 use crate::names;
 use work::{Difference, Work};
@@ -193,11 +193,11 @@ impl Mixed {
 
 /// The offsets at which a frame is between two calls, or in one. No way from a serving loop leads through its `heads`.
 fn between(body: &Body<'_>, starts: &[usize], ends: &[usize], heads: &BTreeSet<usize>) -> Vec<Range<usize>> {
-    let is_call = |at: &usize| body.steps[*at].action == Action::Call;
+    let is_call = |at: &usize| body.is(*at, Action::Call);
     let mut steps = BTreeSet::new();
     for start in starts.iter().copied().filter(is_call) {
-        let is_near = |at: &usize| !heads.contains(at) || !body.after(*at).contains(&start);
-        let near = reach([start], usize::MAX, |at| body.next[at].iter().copied().filter(is_near));
+        let is_near = |at: &usize| !heads.contains(at) || !body.after(*at, |_, _| true).contains(&start);
+        let near = body.after(start, |_, to| is_near(&to));
         let ends: Vec<_> = ends.iter().copied().filter(|end| near.contains(end)).collect();
         let until = |at: usize| if ends.contains(&at) && is_call(&at) { &[][..] } else { &body.next[at] };
         let after = reach([start], usize::MAX, |at| until(at).iter().copied().filter(is_near));
@@ -223,7 +223,7 @@ pub(super) fn callers(
     functions: impl IntoIterator<Item = Id>,
     depth: usize,
 ) -> BTreeSet<Id> {
-    reach(functions, depth, |id| analysis.users(id).filter(|user| analysis.is_function(*user)))
+    reach(functions, depth, |id| analysis.using(id))
 }
 
 pub(super) fn may_call_indirectly(analysis: &Analysis<'_, '_>, function: Id, callee: Id) -> bool {
@@ -236,7 +236,7 @@ pub(super) fn may_call_indirectly(analysis: &Analysis<'_, '_>, function: Id, cal
                 .any(|receiver| receiver.is_some_and(|name| name != "runtime.newproc"))
         })
     };
-    body.calls().any(|at| body.target(at).is_none())
+    body.all(Action::Call).any(|at| body.target(at).is_none())
         && callers(analysis, [callee], 1).into_iter().any(is_value)
 }
 

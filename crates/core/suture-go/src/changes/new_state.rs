@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_diff::{DataAction, Options};
+use suture_flow::{Action, Phases as _, Program as _, Root, reach};
 
 use super::RESTART;
 use super::edits::Edits;
-use crate::analysis::{Analysis, Input, Output, Root, Sink, reach};
-use crate::arch::Action;
+use crate::analysis::{Analysis, Input, Output, Sink};
 use crate::link_map::Id;
 use crate::names;
 
@@ -105,7 +105,7 @@ fn sites(side: &Analysis<'_, '_>, variable: Id) -> Vec<(Id, usize)> {
 /// Whether a new variable may take the place of an old one that has state.
 fn succeeds(edits: &Edits<'_, '_>, former: Id, added: Id) -> bool {
     let [old, new] = &edits.sides;
-    let is_related = names::package(old.name(former)) == names::package(new.name(added))
+    let is_related = old.package(former) == new.package(added)
         || edits.all.iter().any(|edit| {
             old.targets(edit.ids[0]).any(|id| id == former) && new.targets(edit.ids[1]).any(|id| id == added)
         });

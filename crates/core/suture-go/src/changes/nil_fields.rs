@@ -1,11 +1,11 @@
 //! Refuses new code that relies on a field which only the new version of a constructor sets.
 
 use suture_delta::refusal::{Refusal, RefusalCode};
+use suture_flow::{Action, Change, Program as _};
 
 use super::RESTART;
 use super::edits::{Edit, Edits};
-use crate::analysis::{Analysis, Change, Field, Input, Output, Search, Sink};
-use crate::arch::Action;
+use crate::analysis::{Analysis, Field, Input, Output, Sink};
 use crate::link_map::Id;
 
 /// The memory that a step reaches through a pointer.
@@ -42,7 +42,7 @@ pub(super) fn compare(edits: &Edits<'_, '_>) -> Vec<Refusal> {
             access.field.is_none_or(may_be_live)
                 && !new.body(maker.ids[1]).appends(output.at)
                 && !known.iter().any(|(_, other)| access.may_be(*other))
-                && !Search::keepers(new, maker.ids[1], &[(*output, Change::Computed)]).is_empty()
+                && !new.keepers(maker.ids[1], &[(*output, Change::Computed)]).is_empty()
         });
         let user = edits.all.iter().filter(|edit| edit.ids != maker.ids).find(|edit| {
             added.iter().any(|(_, access)| {
@@ -75,6 +75,6 @@ fn uses<'p>(side: &Analysis<'p, '_>, function: Id, wanted: Access<'p>) -> (usize
             && Access::of(side, function, *at).is_some_and(|access| access.may_be(wanted))
     };
     let all: Vec<_> = (0..body.steps.len()).filter(is_use).collect();
-    let loads = all.iter().filter(|at| body.steps[**at].action == Action::Load);
+    let loads = all.iter().filter(|at| body.is(**at, Action::Load));
     (loads.count(), all.iter().filter(|at| body.is_tested(**at)).count())
 }

@@ -1,12 +1,15 @@
 //! Finds the changed functions that a process has already run, and whose results are still in use.
 
+use std::collections::BTreeMap;
+
 use suture_delta::go::OldCode;
 use suture_delta::old_state::doubt_note;
 use suture_delta::report::AlreadyRun;
+use suture_flow::{Change, Effect, Keeper, Phases as _, Program as _, Root, Search, reach};
 
 use super::edits::{Edit, Edits};
 use super::{copies, recomputed, repairs};
-use crate::analysis::{Analysis, Change, Input, Keeper, Output, Root, Search, Sink, reach};
+use crate::analysis::{Analysis, Input, Output, Sink};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -38,8 +41,10 @@ pub(super) fn find(
 
 /// A note for each other function whose results the search has not followed to their end.
 pub(super) fn doubts(edits: &Edits<'_, '_>, found: &[AlreadyRun]) -> Vec<String> {
-    let all = edits.sides[0].unfinished.take().into_iter();
-    let others = all.filter(|(name, _)| found.iter().all(|run| run.function != *name));
+    let old = &edits.sides[0];
+    let all: BTreeMap<_, _> =
+        old.memo().doubts.take().into_iter().map(|(id, why)| (old.name(id), why)).collect();
+    let others = all.into_iter().filter(|(name, _)| found.iter().all(|run| run.function != *name));
     others.map(|(name, why)| doubt_note(name, &why)).collect()
 }
 
@@ -66,9 +71,7 @@ fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id,
     };
     let keeper = |function: Id| {
         let tables = reach([function], usize::MAX, |id| old.users(id).filter(is_table));
-        let is_taker = |user: Id, id: Id| {
-            old.is_function(user) && is_removed(user) && old.receivers(user, id).iter().any(Option::is_some)
-        };
+        let is_taker = |user: Id, id: Id| old.takes(user, id) && is_removed(user);
         let sites = tables.into_iter().flat_map(|id| {
             let takers = old.users(id).filter(move |user| is_taker(*user, id));
             takers
@@ -91,7 +94,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
     let ([old, new], [before, after]) = (&edits.sides, edit.ids);
     let runs = old.runs(before);
     let mut outputs = outdated(edits, edit, counted);
-    let mut found = Search::keepers(old, before, &outputs);
+    let mut found = old.keepers(before, &outputs);
     if !found.is_empty() {
         let (live, len) = (old.outside_tests(before), outputs.len());
         outputs.retain(|(output, _)| {
@@ -100,8 +103,8 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
                 && !is_only_widened(old, edit, output)
         });
         if outputs.len() < len {
-            old.unfinished.borrow_mut().remove(old.name(before));
-            found = Search::keepers(old, before, &outputs);
+            old.memo().doubts.borrow_mut().remove(&before);
+            found = old.keepers(before, &outputs);
         }
     }
     found.extend(copies::keepers(edits, edit, outputs.iter().map(|(output, _)| *output)));
@@ -116,9 +119,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
         let added: Vec<_> =
             edit.outputs[1].iter().filter(is_added).map(|output| (output, Change::Computed)).collect();
         let is_live = |keeper: &Keeper| matches!(keeper, Keeper::Variable(id) if edits.pairs.old_of(*id).is_some() || edits.provided.contains(id));
-        keepers.extend(
-            Search::keepers(new, after, &added).into_iter().filter(is_live).map(|keeper| (new, keeper)),
-        );
+        keepers.extend(new.keepers(after, &added).into_iter().filter(is_live).map(|keeper| (new, keeper)));
     }
     let is_kept = !keepers.is_empty();
     keepers.retain(
@@ -129,7 +130,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
         return is_open.then(|| "has several new values, and the hooks set only some of them".to_owned());
     }
     // The process shows whether a goroutine is still in its loop.
-    let is_loop = || old.is_goroutine(before) && !old.serving(before).is_empty();
+    let is_loop = || old.is_thread(before) && !old.serving(before).is_empty();
     Some(match (runs.only_once().filter(|_| !is_loop()), keepers.first()) {
         (Some(Root::Startup), _) => "runs only at startup".to_owned(),
         (Some(Root::Once(_)), _) => "runs only once, under a sync.Once".to_owned(),
@@ -214,19 +215,14 @@ fn is_counter(output: &Output<'_>) -> bool {
 /// A store into a new object is no setting, since the outputs with that object describe it.
 fn is_setting(old: &Analysis<'_, '_>, function: Id, output: &Output<'_>) -> bool {
     let body = old.body(function);
-    let step = &body.steps[output.at];
-    let origins = |place| body.origins(output.at, place).into_iter().filter_map(|(origin, _)| origin);
-    let owners: Vec<_> = step.pointer.into_iter().flat_map(|(base, _)| origins(base)).collect();
-    let is_in = |start: &str| owners.iter().any(|at| body.callee(*at).starts_with(start));
-    let is_made = step.reads.iter().flat_map(|place| origins(*place)).any(|at| {
-        body.allocates(at)
-            || !body.callee(at).is_empty()
-                && !names::is_runtime(body.callee(at))
-                && !body.steps[at].writes.is_empty()
+    let is_in = |effect| body.objects(output.at).any(|at| body.does(at, effect));
+    let is_made = body.operands(output.at).any(|at| {
+        let callee = body.callee(at);
+        body.does(at, Effect::Allocates)
+            || !callee.is_empty() && !names::is_runtime(callee) && !body.steps[at].writes.is_empty()
     });
-    let is_constant = output.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)));
-    !owners.iter().any(|at| body.allocates(*at))
-        && (is_made || is_in("runtime.mapassign") || is_constant && !is_in("runtime.growslice"))
+    !is_in(Effect::Allocates)
+        && (is_made || is_in(Effect::Assigns) || output.is_constant() && !is_in(Effect::Grows))
 }
 
 fn prepares(old: &Analysis<'_, '_>, function: Id) -> Option<&'static str> {

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use suture_delta::go::OldCode;
 use suture_delta::report::{LastingWait, Parked};
 use suture_diff::Options;
+use suture_flow::{Action, Phases as _, Program as _, reach};
 
 use super::edits::Edits;
 use super::mixed::{self, Mixed, Wait, callers, may_call_indirectly};
 use super::old_code;
 use super::pairs::Pairs;
-use crate::analysis::{Analysis, reach};
+use crate::analysis::Analysis;
 use crate::link_map::Id;
-use crate::names;
 
 /// They may never return, but make no loop a serving one.
 const ENDLESS: [&str; 2] = ["runtime.block", "sync.(*WaitGroup).Wait"];
@@ -107,10 +107,10 @@ fn may_stay(analysis: &Analysis<'_, '_>, function: Id, wait: &Wait) -> bool {
     let is_awaited = |at: &usize| {
         wait.parts.is_empty() || wait.parts.iter().any(|part| part.contains(&body.steps[*at].bytes.end))
     };
-    let calls: Vec<_> = body.calls().filter(is_awaited).collect();
+    let calls: Vec<_> = body.all(Action::Call).filter(is_awaited).collect();
     // Nearly all of that package leads to the channels of QUIC or to a source of random bytes, but few parts await the peer.
-    if names::package(analysis.name(function)) == TLS {
-        let callees = |id| analysis.targets(id).filter(|id| names::package(analysis.name(*id)) == TLS);
+    if analysis.package(function) == TLS {
+        let callees = |id| analysis.targets(id).filter(|id| analysis.package(*id) == TLS);
         let called = reach(
             calls.iter().filter_map(|at| body.target(*at)).chain(wait.parts.is_empty().then_some(function)),
             usize::MAX,

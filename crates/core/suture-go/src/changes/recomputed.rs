@@ -4,13 +4,13 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use suture_diff::formulas::{Formulas, Members, Role, Store, changed_calls};
+use suture_flow::{Action, Body, Change, Effect, Keeper, PASSED, Place, Program as _, Search, reach, roots};
 
 use super::copies::{self, written};
 use super::edits::{Edit, Edits};
-use crate::analysis::{
-    Analysis, Body, Change, Function, Keeper, Output, Search, Sink, is_parser, is_plain, reach,
-};
-use crate::arch::{Action, PASSED, Place};
+use crate::analysis::Lifted;
+use crate::analysis::{Analysis, Output, Sink};
+use crate::arch::{Function, register};
 use crate::link_map::Id;
 use crate::names;
 
@@ -45,7 +45,7 @@ struct Target<'d> {
 /// The process shows the closures in `counted`.
 pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) -> Vec<Keeper> {
     let (old, function) = (&edits.sides[0], edit.ids[0]);
-    let mut formulas = [0, 1].map(|side| edits.sides[side].formulas(edit.ids[side]));
+    let mut formulas = [0, 1].map(|side| Formulas::new(edits.sides[side].code(edit.ids[side])));
     let calls = changed_calls(&mut formulas);
     let fields = Members::new([0, 1].map(|side| {
         stores(
@@ -61,18 +61,13 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     let object = |at: usize| body.steps[at].pointer.map(|(base, _)| body.origins(at, base));
     let holds_counted = |output: &Output<'_>| output.functions.iter().any(|id| counted.contains(id));
     let takes_counted =
-        |at: usize| {
-            body.steps[at].reads.iter().flat_map(|place| body.origins(at, *place)).any(|(origin, _)| {
-                origin.and_then(|at| body.target(at)).is_some_and(|id| counted.contains(&id))
-            })
-        };
+        |at: usize| body.operands(at).filter_map(|at| body.target(at)).any(|id| counted.contains(&id));
     // A closure is a new object that begins with the address of its code.
     let closures: Vec<_> = edit.outputs[0]
         .iter()
         .filter(|output| output.sink == Sink::Field(0) && takes_counted(output.at))
         .filter_map(|output| object(output.at))
         .collect();
-    let mut tables = BTreeSet::new();
     let live = LazyCell::new(|| old.outside_tests(function));
     for (_, &Store { at, ref detail, .. }) in
         fields.replaced(&mut formulas).into_iter().filter(|(_, store)| live.contains(&store.at))
@@ -80,19 +75,18 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
         match detail.base {
             None => found.extend(body.target(at).map(Keeper::Variable)),
             Some(_) if object(at).is_some_and(|object| closures.contains(&object)) => {}
-            Some(base) if body.steps[at].action == Action::Store => {
+            Some(base) if body.is(at, Action::Store) => {
                 outputs.extend(
                     edit.outputs[0].iter().filter(|output| output.at == at && !holds_counted(output)),
                 );
                 if !extends_result(&body, at, base) {
                     found.extend(copies::serving_owner(old, function, (at, base)));
-                    let is_lookup = |made: usize| {
-                        body.steps[made].action == Action::Call && !names::is_runtime(body.callee(made))
-                    };
-                    if body.origins(at, base).into_iter().any(|(origin, _)| origin.is_some_and(is_lookup)) {
-                        pointers.extend(
-                            old.roots(function, (at, base), &mut tables).into_iter().map(|place| (0, place)),
-                        );
+                    let is_lookup =
+                        |made: usize| body.is(made, Action::Call) && !names::is_runtime(body.callee(made));
+                    if body.makers(at, base).any(is_lookup) {
+                        let (parameters, variables) = roots(old, function, (at, base));
+                        pointers.extend(parameters.into_iter().map(|place| (0, place)));
+                        found.extend(variables.into_iter().map(Keeper::Variable));
                     }
                 }
             }
@@ -101,16 +95,15 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     }
     let outputs: Vec<_> = outputs.into_iter().map(|output| (output, Change::Computed)).collect();
     found.extend(pointers.iter().filter_map(|pointer| copies::serving_owner(old, function, *pointer)));
-    found.extend(tables.into_iter().map(Keeper::Variable));
     found.extend(Search::owners(old, function, &pointers));
-    found.extend(Search::keepers(old, function, &outputs));
+    found.extend(old.keepers(function, &outputs));
     found
 }
 
 /// Whether a store appends to a slice that the function returns. Its callers decide how long that lives.
 fn extends_result(body: &Body<'_>, store: usize, base: Place) -> bool {
     let arrays = body.origins(store, base);
-    let returns = (0..body.steps.len()).filter(|at| body.steps[*at].action == Action::Return);
+    let returns = body.all(Action::Return);
     let mut results =
         returns.flat_map(|at| body.steps[at].reads.iter().flat_map(move |place| body.origins(at, *place)));
     body.appends(store)
@@ -123,16 +116,10 @@ fn shifts(body: &Body<'_>, call: usize) -> bool {
     let origins = |(at, place)| body.origins(at, place).into_iter();
     let parameters = |place| -> BTreeSet<_> {
         let uses = reach([(call, place)], usize::MAX, |used| {
-            let sums = origins(used)
-                .filter_map(|(origin, _)| origin)
-                .filter(|at| body.steps[*at].action == Action::Compute);
+            let sums = body.makers(used.0, used.1).filter(|at| body.is(*at, Action::Compute));
             sums.flat_map(|at| {
                 let step = &body.steps[at];
-                step.reads
-                    .iter()
-                    .copied()
-                    .chain(step.pointer.map(|(base, _)| base))
-                    .map(move |place| (at, place))
+                step.reads.iter().copied().chain(step.base()).map(move |place| (at, place))
             })
         });
         uses.into_iter()
@@ -162,10 +149,10 @@ fn library_write(callee: &str) -> Option<(Field, Place)> {
 }
 
 /// Whether a step is the inlined part of a lock's method, whose other part is the next call on one of its paths.
-fn is_locking(body: &Body<'_>, at: usize) -> bool {
-    let is_atomic = |at: usize| body.steps[at].instruction.has_lock_prefix();
+fn is_locking((body, decoded): &Lifted<'_>, at: usize) -> bool {
+    let is_atomic = |at: usize| decoded[at].is_atomic();
     let next = |step: usize| {
-        let goes_on = step == at || !is_atomic(step) && body.steps[step].action != Action::Call;
+        let goes_on = step == at || !is_atomic(step) && !body.is(step, Action::Call);
         body.next[step].iter().copied().filter(move |_| goes_on)
     };
     let is_slow_path = |name: &str| {
@@ -175,14 +162,11 @@ fn is_locking(body: &Body<'_>, at: usize) -> bool {
     is_atomic(at) && reach([at], usize::MAX, next).into_iter().any(|step| is_slow_path(body.callee(step)))
 }
 
-fn target<'d>(body: &Body<'d>, at: usize) -> Option<Target<'d>> {
+fn target<'d>(lifted @ (body, _): &Lifted<'d>, at: usize) -> Option<Target<'d>> {
     let callee = body.callee(at);
     let (sink, base) = match library_write(callee) {
         Some((_, base)) => (Sink::Argument(callee, base), Some(base)),
-        None => (
-            written(body, at).filter(|_| !is_locking(body, at))?,
-            body.steps[at].pointer.map(|(base, _)| base),
-        ),
+        None => (written(body, at).filter(|_| !is_locking(lifted, at))?, body.steps[at].base()),
     };
     Some(Target { sink, base, is_certain: true })
 }
@@ -195,11 +179,10 @@ fn stores<'a, 'd>(
     calls: &BTreeSet<usize>,
     levels: u32,
 ) -> Vec<(Field, Store<Target<'d>>)> {
-    let body = analysis.body(function);
-    let mut found = Vec::new();
+    let (lifted, body, mut found) = (analysis.lifted(function), analysis.body(function), Vec::new());
     for at in 0..body.steps.len() {
-        let Some(detail) = target(&body, at) else { continue };
-        let (source, is_call) = (formulas.source(at), body.steps[at].action == Action::Call);
+        let Some(detail) = target(&lifted, at) else { continue };
+        let (source, is_call) = (formulas.source(at), body.is(at, Action::Call));
         let address = formulas.address(at);
         let field = if is_call {
             library_write(body.callee(at)).map(|(field, _)| field).filter(|field| *field != COPIES)
@@ -216,7 +199,7 @@ fn stores<'a, 'd>(
         } else {
             let parts = [
                 (ELEMENTS, formulas.element(at)),
-                (COPIES, source.filter(|_| !(is_parser(analysis, function) && shifts(&body, at)))),
+                (COPIES, source.filter(|_| !(analysis.is_parser(function) && shifts(&body, at)))),
             ]
             .into_iter();
             found.extend(parts.filter_map(|(field, value)| {
@@ -225,9 +208,9 @@ fn stores<'a, 'd>(
         }
     }
     for &at in calls.iter().filter(|at| !names::is_standard(body.callee(**at))) {
-        let Some(id) = body.target(at).filter(|_| body.steps[at].action == Action::Call) else { continue };
+        let Some(id) = body.target(at).filter(|_| body.is(at, Action::Call)) else { continue };
         let (callee, mut inner) = (analysis.body(id), formulas.of_callee(at, analysis.code(id)));
-        let usual = callee.calls().filter(|call| levels > 1 && inner.is_usual(*call, &[]));
+        let usual = callee.all(Action::Call).filter(|call| levels > 1 && inner.is_usual(*call, &[]));
         let deeper = if levels > DELEGATIONS_MAX + 1 {
             usual.collect()
         } else {
@@ -242,7 +225,8 @@ fn stores<'a, 'd>(
                     is_certain: store.detail.is_certain && inner.is_usual(store.at, &[]),
                     ..store.detail
                 };
-                let is_length = store.role == Role::Total && takes_parsed_input(analysis, &body, at);
+                let is_length =
+                    store.role == Role::Total && body.operands(at).any(|made| parses(analysis, &body, made));
                 let role = if is_length { Role::Position } else { store.role };
                 found.push((field, Store { at, role, detail, ..store }));
             }
@@ -253,21 +237,12 @@ fn stores<'a, 'd>(
 
 /// Whether a call gets two parameters of its caller, such as an object and a value.
 fn delegates(body: &Body<'_>, call: usize) -> bool {
-    body.steps[call]
-        .reads
-        .iter()
-        .filter(|place| matches!(body.origins(call, **place)[..], [(None, _)]))
-        .count()
-        >= 2
+    let is_passed = |place: &&Place| matches!(body.origins(call, **place)[..], [(None, _)]);
+    body.steps[call].reads.iter().filter(is_passed).count() >= 2
 }
 
 fn parses(analysis: &Analysis<'_, '_>, body: &Body<'_>, at: usize) -> bool {
-    body.steps[at].action == Action::Call && body.target(at).is_some_and(|callee| is_parser(analysis, callee))
-}
-
-fn takes_parsed_input(analysis: &Analysis<'_, '_>, body: &Body<'_>, call: usize) -> bool {
-    let origins = body.steps[call].reads.iter().flat_map(|place| body.origins(call, *place));
-    origins.filter_map(|(origin, _)| origin).any(|at| parses(analysis, body, at))
+    body.is(at, Action::Call) && body.target(at).is_some_and(|callee| analysis.is_parser(callee))
 }
 
 /// Splits a store that clears or copies two fields at once.
@@ -286,20 +261,17 @@ fn role(
     formulas: &mut Formulas<Function<'_, '_>>,
     store: usize,
 ) -> Role {
-    let memory = |at: usize| (body.target(at), body.steps[at].pointer.map(|(_, offset)| offset));
-    let passes_slice =
-        |at: usize| body.callee(at).starts_with("runtime.growslice") || parses(analysis, body, at);
+    let memory = |at: usize| (body.target(at), body.steps[at].offset());
+    let passes_slice = |at: usize| body.does(at, Effect::Grows) || parses(analysis, body, at);
     let summands = |at: usize| {
-        let step = &body.steps[at];
-        let is_followed = at == store || step.lowers.is_some() || passes_slice(at);
-        let places = step.reads.iter().filter(move |_| is_followed);
-        places.flat_map(move |place| body.origins(at, *place)).filter_map(|(origin, _)| origin)
+        let is_followed = at == store || body.steps[at].lowers().is_some() || passes_slice(at);
+        body.operands(at).filter(move |_| is_followed)
     };
     let parts = reach([store], usize::MAX, summands);
     let is_own = |&at: &usize| {
         at != store && memory(at) == memory(store) && formulas.address(at) == formulas.address(store)
     };
-    if body.steps[store].lowers.is_none() && !parts.iter().any(is_own) {
+    if body.steps[store].lowers().is_none() && !parts.iter().any(is_own) {
         Role::Value
     } else if parts.iter().any(|at| passes_slice(*at)) {
         Role::Position
@@ -315,7 +287,8 @@ fn results<'e, 'd>(
     formulas: &mut [Formulas<Function<'_, '_>>; 2],
 ) -> Vec<&'e Output<'d>> {
     let is_lost = |was: &&Output<'d>| {
-        let Sink::Result(Place::Register(register)) = was.sink else { return false };
+        let Sink::Result(place) = was.sink else { return false };
+        let Some(register) = register(place) else { return false };
         let same = edit.outputs[1].iter().filter(|is| is.sink == was.sink);
         let after: Vec<_> = same.map(|is| formulas[1].held(is.at, register)).collect();
         formulas[0].held(was.at, register).is_lost(&after)
@@ -329,12 +302,12 @@ fn results<'e, 'd>(
     };
     let is_selected = |was: &Output<'_>| {
         let Sink::Result(place) = was.sink else { return false };
-        !names::is_standard(old.name(function))
+        !old.is_library(function)
             && body.origins(was.at, place).iter().all(|(made, _)| made.is_some_and(selects))
     };
     edit.outputs[0]
         .iter()
-        .filter(|was| is_plain(old, function, was) || is_selected(was))
+        .filter(|was| old.is_plain(function, was) || is_selected(was))
         .filter(is_lost)
         .collect()
 }
@@ -354,8 +327,8 @@ fn unset(
     let added = fields.added(formulas);
     let mut was_set = |sink| {
         old.targets(before).filter(is_gone).chain([before]).any(|id| {
-            let was = old.body(id);
-            (0..was.steps.len()).any(|at| {
+            let was = old.lifted(id);
+            (0..was.0.steps.len()).any(|at| {
                 target(&was, at).is_some_and(|other| other.sink == sink)
                     && !(id == before && formulas[0].member(at).is_some_and(|field| fields.is_set(&field)))
             })
@@ -363,22 +336,20 @@ fn unset(
     };
     for (field, Store { at, detail, role, .. }) in added {
         // A sum in a new field starts at a stated value, and [`super::counts`] checks how it is lowered.
-        let is_new_field = |base| {
-            body.origins(*at, base)
-                .iter()
-                .any(|(call, _)| call.is_some_and(|call| body.callee(call).contains(FIELD_ACCESSOR)))
-        };
+        let is_new_field =
+            |base| body.makers(*at, base).any(|call| body.callee(call).contains(FIELD_ACCESSOR));
         if *role == Role::Total && detail.base.is_some_and(is_new_field)
             || !detail.is_certain
             || !fields.was_set(field) && was_set(detail.sink)
         {
             continue;
         }
-        let mut roots = BTreeSet::from_iter(body.target(*at).filter(|id| new.is_variable(*id)));
+        let mut kept = BTreeSet::from_iter(body.target(*at).filter(|id| new.is_variable(*id)));
         if let Some(base) = detail.base {
-            let places = new.roots(after, (*at, base), &mut roots);
+            let (places, tables) = roots(new, after, (*at, base));
+            kept.extend(tables);
             // Only the new build shows which captured value leads to the object.
-            if names::is_numbered_function(new.name(after))
+            if new.is_closure(after)
                 && places.iter().any(|place| !PASSED.contains(place))
                 && !Search::owners(new, after, &[(*at, base)]).is_empty()
             {
@@ -386,7 +357,7 @@ fn unset(
             }
             parameters.extend(places.into_iter().map(|place| (0, place)));
         }
-        variables.extend(roots.into_iter().filter_map(|id| edits.pairs.old_of(id)).map(Keeper::Variable));
+        variables.extend(kept.into_iter().filter_map(|id| edits.pairs.old_of(id)).map(Keeper::Variable));
     }
     (variables, parameters)
 }

@@ -1,10 +1,10 @@
 //! Tells which methods and types reflection can reach. It goes on using the descriptors of the old build.
 
 use rustc_hash::FxHashSet;
+use suture_flow::{Action, Program as _, reach};
 
 use super::pairs::Pairs;
-use crate::analysis::{Analysis, reach};
-use crate::arch::Action;
+use crate::analysis::Analysis;
 use crate::descriptor::Method;
 use crate::link_map::{Id, Kind};
 use crate::names;
@@ -63,9 +63,7 @@ pub(super) fn is_searched(program: &Program<'_, '_>, kind: Id) -> bool {
     /// `rpc.Register` calls `Server.register`, which calls `suitableMethods`.
     const DEPTH_MAX: usize = 2;
     let (analysis, searchers) = (Analysis::new(program), searchers(program));
-    let near = reach(searchers.iter().copied(), DEPTH_MAX, |id| {
-        analysis.users(id).filter(|user| analysis.is_function(*user))
-    });
+    let near = reach(searchers.iter().copied(), DEPTH_MAX, |id| analysis.using(id));
     let (mut open, mut seen) = (Vec::new(), FxHashSet::default());
     for (user, at) in analysis.sites(kind) {
         open.extend(analysis.body(user).steps[at].writes.iter().map(|place| (user, Some(at), *place)));
@@ -75,14 +73,14 @@ pub(super) fn is_searched(program: &Program<'_, '_>, kind: Id) -> bool {
             return true;
         }
         let body = analysis.body(user);
-        for (at, place) in body.uses(origin, place) {
-            let Some(callee) = body.target(at).filter(|_| body.steps[at].action == Action::Call) else {
+        for (at, place) in body.uses((origin, place)) {
+            let Some(callee) = body.target(at).filter(|_| body.is(at, Action::Call)) else {
                 continue;
             };
             if near.contains(&callee) {
                 return true;
             }
-            if !names::is_standard(analysis.name(callee)) && seen.insert((callee, place)) {
+            if !analysis.is_library(callee) && seen.insert((callee, place)) {
                 open.push((callee, None, analysis.body(callee).inside(place)));
             }
         }
@@ -148,8 +146,8 @@ pub(super) fn made_types<'d>(old: &Program<'_, '_>, new: &Program<'_, 'd>) -> Ve
     let analysis = std::cell::LazyCell::new(|| Analysis::new(new));
     let is_compared = |(function, at): (Id, usize)| {
         let body = analysis.body(function);
-        body.steps[at].writes.iter().flat_map(|place| body.uses(Some(at), *place)).any(|(user, _)| {
-            body.steps[user].action == Action::Compare
+        body.users(at).any(|(user, _)| {
+            body.is(user, Action::Compare)
                 || ["reflect.", "runtime.ifaceeq"].iter().any(|start| body.callee(user).starts_with(start))
         })
     };
@@ -161,7 +159,7 @@ pub(super) fn made_types<'d>(old: &Program<'_, '_>, new: &Program<'_, 'd>) -> Ve
     };
     let is_passed_on = |(function, at): (Id, usize)| {
         let body = analysis.body(function);
-        let mut uses = body.steps[at].writes.iter().flat_map(|place| body.uses(Some(at), *place));
+        let mut uses = body.users(at);
         uses.any(|(user, _)| !names::is_runtime(body.callee(user)))
     };
     let is_seen = |name: &str, site: (Id, usize)| {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use suture_flow::Program as _;
+
 use super::edits::{Edit, Edits};
 use crate::analysis::{Input, Output, Sink};
 use crate::link_map::Id;
@@ -28,9 +30,8 @@ pub(super) fn is_partial(edits: &Edits<'_, '_>, edit: &Edit<'_>) -> bool {
     }
     let [before, after] = edit.outputs.each_ref().map(|outputs| constants(outputs));
     let hooks = edits.hooked.iter().filter_map(|name| new.program.find(name, false));
-    let hooks = hooks
-        .chain(edits.closures.iter().copied())
-        .filter(|id| new.is_function(*id) && !names::is_standard(new.name(*id)));
+    let hooks =
+        hooks.chain(edits.closures.iter().copied()).filter(|id| new.is_function(*id) && !new.is_library(*id));
     let known: BTreeSet<_> = hooks.flat_map(|id| constants(&new.outputs(id))).collect();
     // The lengths of new strings, and of the tables that hold them, follow from those strings.
     let is_text = |input: &&Input<'_>| matches!(input, Input::Data(_));
@@ -49,14 +50,13 @@ fn constants<'d>(outputs: &[Output<'d>]) -> BTreeSet<Input<'d>> {
 /// Whether a hook calls a function again, changes one of its variables, or calls the new function that sets one for it.
 pub(super) fn repeats(edits: &Edits<'_, '_>, function: Id) -> bool {
     let old = &edits.sides[0];
-    let is_state = |id: &Id| {
-        old.is_variable(*id) && !names::is_standard(old.name(*id)) && !old.type_of(*id).ends_with("Mutex")
-    };
+    let is_state =
+        |id: &Id| old.is_variable(*id) && !old.is_library(*id) && !old.type_of(*id).ends_with("Mutex");
     let successor = edits.all.iter().filter(|edit| edit.ids[0] == function).map(|edit| edit.ids[1]);
     let new = &edits.sides[1];
     let sets_variable = |id| {
         new.is_function(id)
-            && !names::is_standard(new.name(id))
+            && !new.is_library(id)
             && new
                 .targets(id)
                 .filter(|target| new.is_variable(*target))

@@ -10,7 +10,7 @@ use suture_diff::Options;
 use super::edits::Edits;
 use super::mixed::{self, Wait};
 use super::{Changes, old_state};
-use crate::analysis::{Analysis, Body, Link};
+use crate::analysis::{Analysis, Link};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
@@ -31,12 +31,12 @@ impl Changes<'_, '_> {
         let mut sides = [new, new].map(Analysis::new);
         let in_base: FxHashSet<Id> = running.iter().map(|function| function.id).collect();
         for Running { id, code, links, .. } in running {
-            sides[0].substitute(*id, Body::of_code(new, *id, code, links));
+            sides[0].substitute(*id, code, links);
         }
         let untouched = || self.replaced.iter().filter(|(_, after, _)| !in_base.contains(after));
         for (before, after, _) in untouched() {
             let code = pairs.old.bytes(pairs.old.symbol(*before));
-            sides[0].substitute(*after, Body::of_code(new, *after, code, &self.links(*before, *after)));
+            sides[0].substitute(*after, code, &self.links(*before, *after));
         }
         let is_replaced = |id: Id| self.replaced.iter().any(|(_, after, _)| *after == id);
         let ids = running.iter().map(|function| function.id).chain(untouched().map(|(_, after, _)| *after));

@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 
 use sha2::{Digest as _, Sha256};
 use suture_delta::go::Stores;
+use suture_flow::{Change, Keeper, Program as _, reach};
 
 use super::edits::Edits;
 use super::repairs;
-use crate::analysis::{Change, Input, Keeper, Output, Search, Sink, reach};
+use crate::analysis::{Input, Output, Sink};
 use crate::link_map::Id;
-use crate::names;
 
 /// A variable that a hook for the revert uses is left out.
 pub(super) fn find(edits: &Edits<'_, '_>, [_, _, reverts @ ..]: [Option<Id>; 4]) -> Stores {
     let (new, mut all) = (&edits.sides[1], Stores::default());
-    let is_own = |id: &Id| !names::is_standard(new.name(*id));
+    let is_own = |id: &Id| !new.is_library(*id);
     let restored = reach(reverts.into_iter().flatten(), usize::MAX, |id| {
         new.targets(id).filter(move |target| new.is_function(id) && is_own(target))
     });
@@ -26,7 +26,7 @@ pub(super) fn find(edits: &Edits<'_, '_>, [_, _, reverts @ ..]: [Option<Id>; 4])
             let of_part = (function != edit.ids[1]).then(|| new.outputs(function));
             let outputs = of_part.as_ref().unwrap_or(&edit.outputs[1]).iter();
             for output in outputs.filter(|own| stores_constant(own) && !own.is_among(&edit.outputs[0])) {
-                for keeper in Search::keepers(new, function, &[(output, Change::Computed)]) {
+                for keeper in new.keepers(function, &[(output, Change::Computed)]) {
                     if let Keeper::Variable(id) = keeper
                         && lasts(&id)
                     {
@@ -45,8 +45,7 @@ pub(super) fn find(edits: &Edits<'_, '_>, [_, _, reverts @ ..]: [Option<Id>; 4])
 }
 
 fn stores_constant(output: &Output<'_>) -> bool {
-    matches!(output.sink, Sink::Variable(_) | Sink::Field(_))
-        && output.inputs.iter().all(|input| matches!(input, Input::Number(_) | Input::Data(_)))
+    matches!(output.sink, Sink::Variable(_) | Sink::Field(_)) && output.is_constant()
 }
 
 fn digest(inputs: &BTreeSet<Input<'_>>) -> String {

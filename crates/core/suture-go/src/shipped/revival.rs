@@ -2,10 +2,10 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use suture_delta::refusal::RefusalCode;
+use suture_flow::reach;
 
 use super::placement::Placement;
 use crate::abi::name_in;
-use crate::analysis::reach;
 use crate::bytes::Reader;
 use crate::changes::{Changes, RESTART, Revived};
 use crate::descriptor::{Descriptor, Method, NAME};

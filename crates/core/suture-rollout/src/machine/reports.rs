@@ -59,7 +59,8 @@ impl Rollout {
         let starts_over = (has_lost_order || has_patch_again) && is_on(Guard::LostOrders)
             || is_undoing_all && self.brings_patch(member, &report);
         // The node then waits for its turn as a new one does, which keeps the margin of its groups.
-        if is_standing && member.is_patched() && report.generation == order.generation && report.awaits_order {
+        if is_standing && member.is_patched() && report.generation == order.generation && report.awaits_order
+        {
             self.record(Event::OrderExpired(node.to_owned()));
         }
         if !starts_over && in_flight && (report.generation == order.generation || !is_on(Guard::Generations))

@@ -301,9 +301,8 @@ impl Cluster {
     fn check_margin(&self, stopped: &[usize]) -> Checked {
         let is_taken = |pod: &&Pod| pod.workload == 0 && pod.run.is_some_and(Run::serves) && !pod.has_turn();
         let taken = stopped.iter().map(|at| &self.pods[*at]).find(is_taken).map(Pod::name);
-        Invariant::Margin.require(taken.is_none(), || {
-            format!("{taken:?} counts in its group, and is stopped out of turn")
-        })
+        Invariant::Margin
+            .require(taken.is_none(), || format!("{taken:?} counts in its group, and is stopped out of turn"))
     }
 
     fn is_held(&self) -> bool {

@@ -90,7 +90,16 @@ impl Run {
 impl Pod {
     pub(super) fn new(workload: usize, node: Node, place: Place) -> Self {
         let (placement, keeper) = (Placement { node, place }, Keeper::start(Disk::default()));
-        Self { placement, workload, run: None, back_off: (0, 0), short_runs: 0, last_pid: 100, finished: Generation::default(), keeper }
+        Self {
+            placement,
+            workload,
+            run: None,
+            back_off: (0, 0),
+            short_runs: 0,
+            last_pid: 100,
+            finished: Generation::default(),
+            keeper,
+        }
     }
 
     pub(super) fn name(&self) -> &str {

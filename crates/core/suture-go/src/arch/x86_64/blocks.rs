@@ -46,7 +46,9 @@ fn constant(instruction: &Instruction) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use crate::arch::{Action, Place, operations};
+    use suture_flow::{Action, Place};
+
+    use crate::arch::operations;
 
     /// `lea rsi, [rsp+16]; lea rdi, [rsp+512]`
     const ADDRESSES: &[u8] = b"\x48\x8d\x74\x24\x10\x48\x8d\xbc\x24\x00\x02\x00\x00";
@@ -60,7 +62,7 @@ mod tests {
         for (copy, duff) in
             [(&in_loop[..], None), (b"\xb9\x18\0\0\0\xf3\x48\xa5", None), (b"\xe8\0\0\0\0", Some(52 * 14))]
         {
-            let steps = operations(&[ADDRESSES, copy].concat(), |_| duff);
+            let (steps, _) = operations(&[ADDRESSES, copy].concat(), |_| duff);
             let last = steps.last().unwrap();
             assert_eq!(
                 (last.action, last.reads.len(), last.writes.len()),

@@ -1,115 +1,38 @@
-//! Reduces x86-64 instructions to the places that they read and write.
+//! Lifts x86-64 instructions to steps.
 
 use std::ops::Range;
 
 use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 use suture_diff::formulas::has_implicit_operands;
+use suture_flow::{Action, Operator, PASSED, Place, Step};
 
 use super::blocks::Block;
 use super::{branch, instructions};
 
-/// A place in which a function keeps a value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Place {
-    Register(Register),
-    /// An offset in its frame.
-    Slot(u64),
-    Flags,
-}
-
-/// The registers of parameters and results, in their order (`cmd/compile/abi-internal.md`).
-pub(crate) const PASSED: [Place; 9] = [
-    Place::Register(Register::RAX),
-    Place::Register(Register::RBX),
-    Place::Register(Register::RCX),
-    Place::Register(Register::RDI),
-    Place::Register(Register::RSI),
-    Place::Register(Register::R8),
-    Place::Register(Register::R9),
-    Place::Register(Register::R10),
-    Place::Register(Register::R11),
-];
+/// The registers by their numbers in a [`Place`]: those of parameters and results (`cmd/compile/abi-internal.md`), and
+/// that of a closure. The vector registers follow them.
+const REGISTERS: [Register; 13] = {
+    use Register::{R8, R9, R10, R11, R12, R13, R15, RAX, RBX, RCX, RDI, RDX, RSI};
+    [RAX, RBX, RCX, RDI, RSI, R8, R9, R10, R11, RDX, R12, R13, R15]
+};
 /// The first registers of floating-point parameters and results.
-pub(crate) const FLOATS: [Place; 4] = [
-    Place::Register(Register::ZMM0),
-    Place::Register(Register::ZMM1),
-    Place::Register(Register::ZMM2),
-    Place::Register(Register::ZMM3),
-];
-/// The register with the function value during a call of it.
-pub(crate) const CLOSURE: Place = Place::Register(Register::RDX);
+pub(crate) const FLOATS: Range<u8> = 13..17;
 /// The only register that a write barrier changes.
 pub(crate) const BARRIER_BUFFER: Place = PASSED[8];
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Action {
-    Copy,
-    Compute,
-    /// Takes an address in the frame.
-    FrameAddress,
-    Load,
-    Store,
-    /// Reads and writes the same memory, as a counter or a lock does.
-    Update,
-    Compare,
-    Call,
-    Return,
-    /// Jumps through a table.
-    Switch,
-}
-
-/// The effect of one instruction.
-#[derive(Debug, Clone)]
-pub(crate) struct Operation {
-    pub(crate) instruction: Instruction,
-    pub(crate) bytes: Range<usize>,
-    pub(crate) action: Action,
-    pub(crate) reads: Vec<Place>,
-    pub(crate) writes: Vec<Place>,
-    /// The pointer through which it accesses memory outside the frame, and the offset from that.
-    pub(crate) pointer: Option<(Place, u64)>,
-    /// Its immediate operand, or 0.
-    pub(crate) number: u64,
-    /// Whether it subtracts, if it adds or subtracts.
-    pub(crate) lowers: Option<bool>,
-    /// The offset in the frame whose address it takes.
-    pub(crate) address: Option<u64>,
-    /// How far it moves a block within the frame.
-    shift: Option<u64>,
+/// The instruction of a step.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Decoded {
+    pub(super) instruction: Instruction,
+    /// The offset in the symbol that it refers to.
+    pub(crate) offset: i64,
     pub(crate) jump: Option<usize>,
-    /// For a jump that tests for equality, whether that makes it jump.
-    pub(crate) jumps_if_equal: Option<bool>,
     pub(crate) falls_through: bool,
 }
 
-impl Place {
-    /// The slot of the word that has this one.
-    pub(crate) fn word(self) -> Self {
-        if let Self::Slot(offset) = self { Self::Slot(offset & !7) } else { self }
-    }
-
-    /// The same slot, counted from a stack pointer that is lower by `distance`.
-    pub(crate) fn shifted(self, distance: u64) -> Self {
-        if let Self::Slot(offset) = self { Self::Slot(offset.wrapping_add(distance)) } else { self }
-    }
-}
-
-impl Operation {
-    /// The index of the element that it loads.
-    pub(crate) fn index(&self) -> Option<Place> {
-        (self.action == Action::Load).then(|| place(self.instruction.memory_index()))?
-    }
-
-    /// The places to which a copy moves the value in one place.
-    pub(crate) fn copies_of(&self, from: Place) -> impl Iterator<Item = Place> {
-        let word = self.shift.map(|shift| from.shifted(shift).word());
-        self.writes.iter().copied().filter(move |to| word.is_none_or(|word| word == to.word()))
-    }
-
-    /// The reverse of [`Self::copies_of`].
-    pub(crate) fn sources_of(&self, to: Place) -> impl Iterator<Item = Place> {
-        let word = self.shift.map(|shift| to.shifted(shift.wrapping_neg()).word());
-        self.reads.iter().copied().filter(move |from| word.is_none_or(|word| word == from.word()))
+impl Decoded {
+    pub(crate) fn is_atomic(&self) -> bool {
+        self.instruction.has_lock_prefix()
     }
 }
 
@@ -120,7 +43,10 @@ pub(crate) fn slots(start: u64, len: u64) -> impl Iterator<Item = Place> {
 }
 
 /// For the bytes of an instruction that calls `duffcopy`, `duff` gives the offset in that function.
-pub(crate) fn operations(code: &[u8], duff: impl Fn(Range<usize>) -> Option<i64>) -> Vec<Operation> {
+pub(crate) fn operations(
+    code: &[u8],
+    duff: impl Fn(Range<usize>) -> Option<i64>,
+) -> (Vec<Step<'static>>, Vec<Decoded>) {
     let mut factory = InstructionInfoFactory::new();
     let all: Vec<_> =
         instructions(code, 0).filter(|instruction| instruction.mnemonic() != Mnemonic::Nop).collect();
@@ -140,7 +66,7 @@ pub(crate) fn operations(code: &[u8], duff: impl Fn(Range<usize>) -> Option<i64>
         if let Some(block) = Block::at(&all, at, called) {
             at += block.instructions;
             step.bytes.end = all[at - 1].next_ip() as usize;
-            step.copy(block, [block.from, block.to].map(start_of));
+            copy(&mut step, block, [block.from, block.to].map(start_of));
             in_frame.retain(|(register, _)| [block.from, block.to].contains(register));
             for (_, start) in &mut in_frame {
                 *start = start.wrapping_add(block.len);
@@ -152,38 +78,54 @@ pub(crate) fn operations(code: &[u8], duff: impl Fn(Range<usize>) -> Option<i64>
                 step.address = if from == Register::RSP { Some(0) } else { start_of(from) };
             }
             let goes_on = instruction.flow_control() == FlowControl::Next;
-            in_frame.retain(|(register, _)| goes_on && !step.writes.contains(&Place::Register(*register)));
+            in_frame.retain(|(register, _)| {
+                goes_on && place(*register).is_none_or(|own| !step.writes.contains(&own))
+            });
             in_frame.extend(step.address.map(|start| (instruction.op0_register(), start)));
         }
-        steps.push(step);
+        let jump = branch(&instruction).filter(|_| step.action != Action::Call).map(|to| to as usize);
+        let goes_on =
+            matches!(instruction.flow_control(), FlowControl::Next | FlowControl::ConditionalBranch);
+        let falls_through = goes_on || step.action == Action::Call || called.is_some();
+        steps.push((step, Decoded { instruction, offset: 0, jump, falls_through }));
     }
-    steps
+    steps.into_iter().unzip()
 }
 
-impl Operation {
-    /// Becomes the copy of a block, whose source and destination may be at known offsets in the frame.
-    fn copy(&mut self, block: Block, [from, to]: [Option<u64>; 2]) {
-        let words =
-            |start: Option<u64>| start.into_iter().flat_map(|start| slots(start, block.len)).collect();
-        (self.reads, self.writes, self.number, self.falls_through) = (words(from), words(to), 0, true);
-        self.shift = from.zip(to).map(|(from, to)| to.wrapping_sub(from));
-        (self.action, self.pointer) = match (from, to) {
-            (Some(_), Some(_)) => (Action::Copy, None),
-            (None, Some(_)) => (Action::Load, place(block.from).map(|base| (base, 0))),
-            (_, None) => (Action::Store, place(block.to).map(|base| (base, 0))),
-        };
-        self.reads.extend(place(block.from).filter(|_| from.or(to).is_none()));
-    }
+/// Makes a step the copy of a block, whose source and destination may be at known offsets in the frame.
+fn copy(step: &mut Step<'_>, block: Block, [from, to]: [Option<u64>; 2]) {
+    let words = |start: Option<u64>| start.into_iter().flat_map(|start| slots(start, block.len)).collect();
+    (step.reads, step.writes, step.number) = (words(from), words(to), 0);
+    step.shift = from.zip(to).map(|(from, to)| to.wrapping_sub(from));
+    (step.action, step.pointer) = match (from, to) {
+        (Some(_), Some(_)) => (Action::Copy, None),
+        (None, Some(_)) => (Action::Load, place(block.from).map(|base| (base, 0))),
+        (_, None) => (Action::Store, place(block.to).map(|base| (base, 0))),
+    };
+    step.reads.extend(place(block.from).filter(|_| from.or(to).is_none()));
 }
 
 /// The stack pointer, the goroutine and the zero register hold no values of the program.
-fn place(register: Register) -> Option<Place> {
-    const FIXED: [Register; 6] =
-        [Register::None, Register::RIP, Register::RSP, Register::RBP, Register::R14, Register::ZMM15];
-    Some(register.full_register()).filter(|full| !FIXED.contains(full)).map(Place::Register)
+pub(super) fn place(register: Register) -> Option<Place> {
+    let full = register.full_register();
+    let vector = (full.is_zmm() && full != Register::ZMM15).then(|| REGISTERS.len() + full.number());
+    vector
+        .or_else(|| REGISTERS.iter().position(|own| *own == full))
+        .map(|number| Place::Register(number as u8))
 }
 
-fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) -> Operation {
+/// The reverse of that.
+pub(crate) fn register(place: Place) -> Option<Register> {
+    let Place::Register(number) = place else { return None };
+    Some(
+        REGISTERS
+            .get(usize::from(number))
+            .copied()
+            .unwrap_or_else(|| Register::ZMM0 + u32::from(number - FLOATS.start)),
+    )
+}
+
+fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) -> Step<'static> {
     use Mnemonic::{Cmp, Lea, Mov, Movsd, Movsx, Movsxd, Movups, Movzx, Sar, Test, Xchg};
     let (info, flow, mnemonic) =
         (factory.info(instruction), instruction.flow_control(), instruction.mnemonic());
@@ -226,8 +168,8 @@ fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) ->
         writes.extend(places.into_iter().flatten().filter(|_| is_written));
     }
     if has_implicit_operands(instruction) {
-        reads.push(Place::Register(Register::RAX));
-        writes.extend([Register::RAX, Register::RDX].map(Place::Register));
+        reads.extend(place(Register::RAX));
+        writes.extend([Register::RAX, Register::RDX].into_iter().filter_map(place));
     }
     let is_nil_check = mnemonic == Test && pointer.is_some() && number == 0;
     action = match (flow, mnemonic) {
@@ -244,31 +186,33 @@ fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) ->
     };
     reads.extend((instruction.rflags_read() != 0).then_some(Place::Flags));
     writes.extend((instruction.rflags_modified() != 0).then_some(Place::Flags));
-    Operation {
-        instruction: *instruction,
+    Step {
         bytes: instruction.ip() as usize..instruction.next_ip() as usize,
         action,
+        operator: operator(instruction, number),
         reads,
         writes,
         pointer,
+        index: place(instruction.memory_index()).filter(|_| action == Action::Load),
         number,
         address: (action == Action::FrameAddress).then(|| instruction.memory_displacement64()),
-        lowers: lowers(instruction, number),
-        shift: None,
-        jump: branch(instruction).filter(|_| action != Action::Call).map(|to| to as usize),
-        jumps_if_equal: matches!(mnemonic, Mnemonic::Je | Mnemonic::Jne).then_some(mnemonic == Mnemonic::Je),
-        falls_through: action == Action::Call
-            || matches!(flow, FlowControl::Next | FlowControl::ConditionalBranch),
+        ..Step::default()
     }
 }
 
-fn lowers(instruction: &Instruction, number: u64) -> Option<bool> {
-    match instruction.mnemonic() {
-        Mnemonic::Inc | Mnemonic::Add | Mnemonic::Xadd => Some(is_negative(number)),
-        Mnemonic::Dec | Mnemonic::Sub | Mnemonic::Neg => Some(!is_negative(number)),
-        Mnemonic::Lea => Some(is_negative(instruction.memory_displacement64())),
-        _ => None,
-    }
+fn operator(instruction: &Instruction, number: u64) -> Option<Operator> {
+    let sum = |lowers| if lowers { Operator::Subtract } else { Operator::Add };
+    Some(match instruction.mnemonic() {
+        _ if has_implicit_operands(instruction) => Operator::Scale,
+        Mnemonic::Inc | Mnemonic::Add | Mnemonic::Xadd => sum(is_negative(number)),
+        Mnemonic::Dec | Mnemonic::Sub | Mnemonic::Neg => sum(!is_negative(number)),
+        Mnemonic::Lea => sum(is_negative(instruction.memory_displacement64())),
+        Mnemonic::Xor | Mnemonic::Imul | Mnemonic::Addsd | Mnemonic::Subsd => Operator::Mix,
+        Mnemonic::And | Mnemonic::Or => Operator::Logic,
+        Mnemonic::Je => Operator::IfEqual,
+        Mnemonic::Jne => Operator::IfUnequal,
+        _ => return None,
+    })
 }
 
 /// Whether an immediate operand of 32 or 64 bits is below zero.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::analysis::{Analysis, Input, Output, Sink, reach};
-use crate::arch::{Action, PASSED, Place};
+use suture_flow::{Action, PASSED, Place, Program as _, reach};
+
+use crate::analysis::{Analysis, Input, Output, Sink};
 use crate::changes::edits::{Edit, Edits};
 use crate::link_map::{Id, Kind};
 use crate::names;
@@ -14,8 +15,8 @@ fn receives(analysis: &Analysis<'_, '_>, function: Id) -> bool {
 
 /// A function, and those of its package that it leads to.
 fn within_package(analysis: &Analysis<'_, '_>, function: Id) -> BTreeSet<Id> {
-    let package = names::package(analysis.name(function));
-    let is_near = |id: &Id| analysis.is_function(*id) && names::package(analysis.name(*id)) == package;
+    let package = analysis.package(function);
+    let is_near = |id: &Id| analysis.is_function(*id) && analysis.package(*id) == package;
     reach([function], usize::MAX, |id| analysis.targets(id).filter(is_near))
 }
 
@@ -73,12 +74,7 @@ fn as_number(input: Input<'_>) -> Input<'_> {
 fn cases<'d>(analysis: &Analysis<'_, 'd>, function: Id) -> BTreeSet<Input<'d>> {
     let (body, mut all) = (analysis.body(function), BTreeSet::new());
     for (at, step) in body.steps.iter().enumerate().filter(|(_, step)| step.action == Action::Compare) {
-        let origins: Vec<_> = step
-            .reads
-            .iter()
-            .flat_map(|place| body.origins(at, *place))
-            .filter_map(|(from, _)| from)
-            .collect();
+        let origins: Vec<_> = body.operands(at).collect();
         // The result of a `select` is the index of a case.
         if step.number != 0 && !origins.iter().any(|from| names::receives(body.callee(*from))) {
             all.insert(Input::Number(step.number));

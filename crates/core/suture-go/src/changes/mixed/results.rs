@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analysis::{Analysis, Body};
-use crate::arch::{Action, Place};
+use suture_flow::{Action, Body, Operator, Place, Program as _};
+
+use crate::analysis::Analysis;
 use crate::changes::edits::{Edit, Edits};
 use crate::link_map::Id;
 use crate::names;
@@ -63,14 +64,14 @@ impl<'d> Reading<'d> {
             .iter()
             .filter(|own| own.is_result)
             .all(|own| own.kind != "string" && !own.kind.starts_with(['*', '[']));
-        for call in body.calls().filter(|at| body.target(*at) == Some(callee)) {
+        for call in body.all(Action::Call).filter(|at| body.target(*at) == Some(callee)) {
             let reading = found.get_or_insert_default();
-            for (at, _) in body.steps[call].writes.iter().flat_map(|place| body.uses(Some(call), *place)) {
+            for (at, _) in body.users(call) {
                 let step = &body.steps[at];
                 match step.action {
                     Action::Compare if step.pointer.is_none() => {
                         reading.tested.insert(step.number);
-                        let jumps = body.uses(Some(at), Place::Flags).into_iter();
+                        let jumps = body.uses((Some(at), Place::Flags)).into_iter();
                         reading.branches.extend(jumps.filter_map(|(jump, _)| branches(&body, jump)));
                     }
                     Action::Compute if is_plain && step.number != 0 => reading.operands.extend([step.number]),
@@ -89,5 +90,8 @@ fn branches<'d>(body: &Body<'d>, jump: usize) -> Option<[&'d str; 2]> {
         let mut callees = steps.take(body.steps.len()).map(|at| body.callee(at));
         callees.find(|name| !name.is_empty() && !names::is_runtime(name)).unwrap_or_default()
     };
-    Some(if body.steps[jump].jumps_if_equal? { [taken, behind] } else { [behind, taken] }.map(next_call))
+    match body.steps[jump].operator? {
+        Operator::IfEqual => Some([taken, behind].map(next_call)),
+        test => (test == Operator::IfUnequal).then(|| [behind, taken].map(next_call)),
+    }
 }

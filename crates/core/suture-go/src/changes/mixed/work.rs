@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::arch::Action;
+use suture_flow::{Action, Program as _};
+
 use crate::changes::edits::{Edit, Edits};
 use crate::link_map::Id;
 use crate::names;
@@ -91,7 +92,7 @@ fn count<'d>(edits: &Edits<'_, 'd>, side: usize, function: Id) -> BTreeMap<Work<
     for part in parts.iter().copied() {
         let body = analysis.body(part);
         for (at, step) in body.steps.iter().enumerate() {
-            match (step.action, body.targets[at]) {
+            match (step.action, body.steps[at].symbol) {
                 (_, Some((id, name)))
                     if id == part
                         || names::is_runtime(name)

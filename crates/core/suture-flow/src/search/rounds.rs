@@ -1,0 +1,207 @@
+//! Finds values that a serving loop keeps in its own variables, such as the rights of its connection.
+
+use std::collections::BTreeSet;
+
+use super::{Change, Context, Search};
+use crate::{
+    Action, Body, Effect, Id, Operator, Origin, PASSED, Phases as _, Place, Program, Shape, Site, Step, Use,
+    reach,
+};
+
+/// How many comparisons, sums and logical operations may lie between a number and its variable.
+const OPERATIONS_MAX: usize = 3;
+
+/// The step that makes a value, and a use of that.
+type Flow = (usize, Use);
+
+impl<'d, P: Program<'d>> Search<'_, P> {
+    /// Whether a thread gets the value once, and uses it in its serving loop.
+    pub(super) fn is_held_in_loop(&self, context: &Context, origin: Option<usize>, at: usize) -> bool {
+        let program = self.program;
+        let (outer, call) =
+            context.calls.first().map_or((context.function, origin), |(id, at)| (*id, Some(*at)));
+        let is_outside = |id, at: Option<usize>| at.is_none_or(|at| !program.serving(id).contains(&at));
+        context.calls.len() <= 1
+            && (program.has(outer, Effect::Main) || program.is_thread(outer))
+            && is_outside(outer, call)
+            && is_outside(context.function, origin)
+            && !is_outside(context.function, Some(at))
+    }
+
+    /// Whether a step uses the value for a later request than the one for which the function got it.
+    pub(super) fn is_set_in_loop(&self, context: &Context, origin: usize, used: Use) -> bool {
+        if !self.counts_in_loop(context, used.0) {
+            return false;
+        }
+        let (program, function) = (self.program, context.function);
+        let (body, serving) = (&program.body(function), program.serving(function));
+        // A total has been judged with the value that went into it.
+        let maker = &body.steps[origin];
+        let is_total =
+            maker.reads.len() > 1 && (adds(maker) || is_logical(maker)) && serving.contains(&origin);
+        // Doubtful values include every register that a call clobbers, so only output parameters and texts count.
+        let is_text = || {
+            body.does(origin, Effect::MakesText)
+                && body.origins(used.0, used.1).contains(&(Some(origin), PASSED[0]))
+        };
+        if is_total || !context.is_certain && body.target(origin) != Some(self.start) && !is_text() {
+            return false;
+        }
+        let returns_text = || matches!(program.signature(self.start, true)[..], [(_, Shape::Text), ..]);
+        if (context.is_certain || returns_text()) && self.decides_on_state(context, origin, used) {
+            return true;
+        }
+        let is_carried = |&(origin, (at, place)): &Flow| {
+            body.steps[at]
+                .lent(place)
+                .chain([place])
+                .any(|place| self.is_carried(function, origin, (at, place)))
+        };
+        if !context.is_plain {
+            return is_carried(&(origin, used));
+        }
+        if !serving.contains(&origin) || derived(body, (origin, used), is_logical).iter().any(is_carried) {
+            return true;
+        }
+        // A total that the loop only adds to is a statistic, and one in the address of a buffer is a position.
+        let totals = derived(body, (origin, used), |step| is_logical(step) || adds(step));
+        let is_use =
+            |(from, (at, _)): &Flow| *from != origin && serving.contains(at) && !adds(&body.steps[*at]);
+        let mut sums = totals.iter().flat_map(|total| derived(body, *total, adds));
+        totals.iter().any(is_carried)
+            && totals.iter().any(is_use)
+            && !sums.any(|(_, (at, place))| self.fills_buffer((function, at), place))
+    }
+
+    /// Whether a step stores the value in an object that the function has made before its loop.
+    pub(super) fn is_stored_in_loop(&self, context: &Context, (at, pointer): Use) -> bool {
+        let (function, body) = (context.function, self.program.body(context.function));
+        let is_older = |place| {
+            body.origins(at, place).iter().all(|(origin, _)| origin.is_some())
+                && self.is_carried(function, at, (at, place))
+        };
+        // A small map lives in the frame, and each use takes its address anew.
+        let is_in_frame = |start: u64| {
+            let serving = self.program.serving(function);
+            let mut outside = body.steps.iter().enumerate().filter(|(at, _)| !serving.contains(at));
+            outside.any(|(_, step)| step.address == Some(start) || step.writes.contains(&Place::Slot(start)))
+        };
+        let addresses = body.makers(at, pointer).filter(|made| body.is(*made, Action::FrameAddress));
+        context.is_certain
+            && context.distance > 0
+            && self.counts_in_loop(context, at)
+            && (body.steps[at].lent(pointer).chain([pointer]).any(is_older)
+                || body.does(at, Effect::Indexes)
+                    && addresses.filter_map(|made| body.steps[made].address).any(is_in_frame))
+    }
+
+    fn counts_in_loop(&self, context: &Context, at: usize) -> bool {
+        context.change == Change::Computed
+            && context.calls.is_empty()
+            && (context.is_certain || context.distance == 1)
+            && !self.program.is_library(context.function)
+            && self.program.serving(context.function).contains(&at)
+    }
+
+    /// Whether a serving loop sets a variable at `origin` that is older than the loop, and a step finds it in a place.
+    fn is_carried(&self, function: Id, origin: usize, used @ (at, place): Use) -> bool {
+        let (body, serving) = (self.program.body(function), self.program.serving(function));
+        if !serving.contains(&origin) || !serving.contains(&at) {
+            return false;
+        }
+        let needs = |earlier: usize, later: usize| !body.after(0, |_, to| to != earlier).contains(&later);
+        let firsts = body.origins(at, place);
+        // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
+        let is_earlier = || at == origin || firsts.len() > 1 && outlives_next_run(&body, origin, used);
+        let is_older = |&(first, _): &Origin| {
+            let [after, before] = [&body.next, &body.previous].map(|edges| {
+                let next = |step: usize| edges[step].iter().copied().filter(|to| Some(*to) != first);
+                reach(next(origin), usize::MAX, next)
+            });
+            let round = &after & &before;
+            // Another branch of the same round doesn't lie on every path to the origin.
+            round.contains(&origin)
+                && round.contains(&at)
+                && first.is_none_or(|first| needs(first, origin))
+                && self.program.serves(function, &round)
+        };
+        (!needs(origin, at) || is_earlier())
+            && firsts.iter().any(is_older)
+            && (is_earlier() || !is_renewed(&body, &serving, origin, at))
+    }
+
+    /// Whether a step reads input into the buffer whose address it finds in a place.
+    pub(super) fn fills_buffer(&self, site @ (function, at): Site, place: Place) -> bool {
+        let (program, body) = (self.program, self.program.body(function));
+        let callees =
+            if body.is_indirect(at) { program.callees(site) } else { Vec::from_iter(body.target(at)) };
+        callees
+            .into_iter()
+            .any(|id| program.models().argument(Effect::Fills, program.name(id)) == Some(place))
+    }
+}
+
+/// Whether a use can get a value that `origin` made before it last ran.
+fn outlives_next_run(body: &Body<'_>, origin: usize, used: Use) -> bool {
+    let is_own = |at, place| body.makers(at, place).any(|own| own == origin);
+    let copied = body.all(Action::Copy).flat_map(|at| &body.steps[at].writes);
+    is_own(used.0, used.1)
+        && copied.collect::<BTreeSet<_>>().into_iter().any(|&place| {
+            !body.steps[origin].overwrites(place)
+                && is_own(origin, place)
+                && body.possible_uses((Some(origin), place)).contains(&used)
+        })
+}
+
+/// Whether a loop that has once run `origin` always runs it before a step, because a fixed mode decides that.
+fn is_renewed(body: &Body<'_>, serving: &BTreeSet<usize>, origin: usize, at: usize) -> bool {
+    // Neither the frame pointer nor the buffer of a conversion is an object.
+    let is_object = |&at: &usize| {
+        !body.steps[at].writes.is_empty()
+            && !body.users(at).any(|(user, _)| body.does(user, Effect::Converts))
+    };
+    // The size of an object is unknown, so each slot above its address may be a member.
+    let is_lent = |place: Place| {
+        let Place::Slot(slot) = place else { return false };
+        let is_below = |start: u64| start <= slot && (start < body.frame_size) == (slot < body.frame_size);
+        (0..body.steps.len()).any(|at| body.steps[at].address.is_some_and(is_below) && is_object(&at))
+    };
+    let is_fixed = |test, place| match body.origins(test, place)[..] {
+        [value @ (made, Place::Register(_))] => {
+            made.is_none_or(|at| !serving.contains(&at)) && !body.places(value).any(is_lent)
+        }
+        _ => false,
+    };
+    let tests_mode = |test: usize| {
+        let step = &body.steps[test];
+        (step.action, step.pointer, step.symbol) == (Action::Compare, None, None)
+            && step.reads.iter().all(|place| is_fixed(test, *place))
+    };
+    serving.iter().any(|&branch| {
+        let [one, other] = body.next[branch][..] else { return false };
+        let decides = |(taken, left)| {
+            !body.after(0, |from, to| (from, to) != (branch, taken)).contains(&origin)
+                && !body.after(0, |from, to| (from, to) != (branch, left) && to != origin).contains(&at)
+        };
+        body.origins(branch, Place::Flags).iter().all(|(test, _)| test.is_some_and(tests_mode))
+            && [(one, other), (other, one)].into_iter().any(decides)
+    })
+}
+
+/// A use, and those of the values that some operations make of it.
+fn derived(body: &Body<'_>, first: Flow, keeps: fn(&Step<'_>) -> bool) -> BTreeSet<Flow> {
+    reach([first], OPERATIONS_MAX, |(_, (at, _)): Flow| {
+        let places = body.steps[at].writes.iter().filter(move |_| keeps(&body.steps[at]));
+        places.flat_map(move |place| body.possible_uses((Some(at), *place))).map(move |used| (at, used))
+    })
+}
+
+fn is_logical(step: &Step<'_>) -> bool {
+    step.action == Action::Compare
+        || step.reads.contains(&Place::Flags)
+        || step.operator == Some(Operator::Logic)
+}
+
+pub(super) fn adds(step: &Step<'_>) -> bool {
+    step.lowers().is_some() || step.operator == Some(Operator::Mix)
+}
