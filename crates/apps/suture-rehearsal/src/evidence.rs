@@ -33,13 +33,22 @@ pub(crate) fn conclude(setup: &Setup<'_>, summary: &mut Summary) {
         (has_probe && !has("fixed-build"), "the fixed build has not run; name it with --fixed"),
     ];
     summary.warnings.extend(gaps.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()));
+    let early = summary.functions.iter().flatten().filter(|own| own.at_startup && !own.under_load);
+    let early: Vec<_> = early.map(|own| own.function.clone()).collect();
+    summary.doubt = (!early.is_empty())
+        .then(|| format!("{} ran while a copy started, and not afterwards", listed(&early, 3)));
     if summary.obstacle.is_some() {
         summary.evidence = Some(PatchEvidence::NotProtected);
         return;
     }
+    // Such a program has neither the daemon's state nor its connections.
+    if has_probe && setup.deltas.iter().any(|delta| delta.is_for_tests) {
+        summary.evidence = Some(PatchEvidence::Tested);
+        return;
+    }
     let tried =
         setup.deltas.iter().filter(|delta| has_probe && summary.deltas.iter().any(|id| id == delta.id));
-    summary.verified.0 = tried.map(|delta| (delta.build.to_owned(), probed.clone())).collect();
+    summary.verified.ids = tried.map(|delta| (delta.build.to_owned(), probed.clone())).collect();
     summary.evidence =
         Some(PatchEvidence::of_probe(has_probe && others.is_empty() && summary.untried.is_empty()));
 }

@@ -41,6 +41,8 @@ pub struct Delta<'a> {
     pub build: &'a str,
     /// The content of the build that it was made from.
     pub fixed: Option<&'a [u8]>,
+    /// Whether those builds are programs that run tests.
+    pub is_for_tests: bool,
 }
 
 /// A program, library or jar in both versions.

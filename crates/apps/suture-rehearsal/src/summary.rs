@@ -28,6 +28,9 @@ pub struct Summary {
     pub evidence: Option<PatchEvidence>,
     /// Why a patched copy doesn't count as protected.
     pub obstacle: Option<String>,
+    /// Why it is unknown whether results of the old code stay in use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
     /// What the probe has verified.
     pub verified: Probed,
     /// When each changed function has run. Absent if that was not recorded.
@@ -59,6 +62,7 @@ impl Summary {
         self.warm_up_ms = self.warm_up_ms.max(other.warm_up_ms);
         self.evidence = self.evidence.min(other.evidence);
         self.obstacle = self.obstacle.or(other.obstacle);
+        self.doubt = self.doubt.or(other.doubt);
         self.verified.merge(other.verified);
         self.functions = self.functions.zip(other.functions).map(|(first, second)| [first, second].concat());
         self.warnings.extend(other.warnings);
@@ -101,6 +105,7 @@ impl Summary {
             (TestResult::PAUSE, json!(self.longest_pause_us)),
             (TestResult::WARM_UP, json!(self.warm_up_ms)),
             (TestResult::EVIDENCE, json!(self.evidence)),
+            (TestResult::STARTUP_ONLY, json!(self.doubt.as_ref().map(|_| true))),
             (TestResult::PROBED, json!(self.verified)),
         ];
         fields

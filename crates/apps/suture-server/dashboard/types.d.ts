@@ -159,7 +159,7 @@ export type OpenCounts = {
   unknown: number;
 };
 
-export type PatchEvidence = "not-protected" | "applied" | "verified";
+export type PatchEvidence = "not-protected" | "applied" | "tested" | "verified";
 
 export type Place = {
   host?: string;

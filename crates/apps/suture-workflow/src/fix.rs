@@ -48,6 +48,7 @@ const ID_PREFIXES: [&str; 11] =
     ["CVE-", "GHSA-", "GO-2", "RUSTSEC-", "DSA-", "DLA-", "USN-", "RHSA-", "ALSA-2", "RLSA-", "ALAS2"];
 
 /// What the user asks for.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent options")]
 pub struct Request<'a> {
     /// A process by its name, unit or id, a package, or a vulnerability. Without one, everything.
     pub target: Option<&'a str>,
@@ -59,6 +60,8 @@ pub struct Request<'a> {
     pub members: bool,
     /// Whether fixes are built although an earlier build has refused them.
     pub again: bool,
+    /// Whether a copy of a daemon is started for a patch without a rehearsal file.
+    pub rehearses: bool,
     /// Whether a restart is to close the rest, so that a failed download is no reason for another patch.
     pub restarts: bool,
 }

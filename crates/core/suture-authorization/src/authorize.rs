@@ -88,6 +88,7 @@ pub fn authorize(
     let verified = verify(&authority.root, patch.digest, lines.envelopes(), now);
     unverifiable_lines(&verified, lines).map_or(Ok(()), |lines| Err(AuthorizeError::Doubtful(lines)))?;
     let mut patch_facts = facts::of(patch);
+    patch_facts.unknown_state |= verified.probed().doubt.is_some();
     if let Use::Publish { encrypted, leaks, .. } = wanted {
         patch_facts.encrypted = *encrypted;
         patch_facts.leaks = *leaks;

@@ -17,6 +17,8 @@ pub const MODULE_LIST_LEN: u64 = 24 + 8 * MODULES_MAX;
 pub const ITABS_MAX: u64 = 1 << 17;
 /// The length of [`GoModule::itab_table`].
 pub const ITAB_TABLE_LEN: u64 = 16 + 8 * ITABS_MAX;
+/// The note of a delta for a program that `go test -c` has built.
+pub const TEST_PROGRAM: &str = "the program runs the tests of a package";
 /// The highest offset in a struct of the runtime.
 const OFFSET_MAX: u64 = 1 << 16;
 
@@ -309,6 +311,9 @@ pub struct GoroutineLayout {
     pub system_call_pc: u64,
     /// `asyncSafePoint`.
     pub preempted: u64,
+    /// `goid`. Only a patch with loops has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<u64>,
 }
 
 /// Offsets in `m`.
@@ -344,7 +349,8 @@ impl GoRuntime {
     pub fn has_plausible_layouts(&self) -> bool {
         let Self { module: m, goroutine: g, thread: t, span: s, .. } = self;
         let module = [m.next, m.types_end, m.values, m.records, m.entries, m.text, m.frames];
-        let goroutine = [g.status, g.sp, g.pc, g.system_call_sp, g.system_call_pc, g.preempted];
+        let goroutine =
+            [g.status, g.sp, g.pc, g.system_call_sp, g.system_call_pc, g.preempted, g.id.unwrap_or(0)];
         let others =
             [t.next, t.system, t.signals, s.start, s.end, s.state, s.object_size, s.first_free, s.allocated];
         module.into_iter().chain(goroutine).chain(others).all(|offset| offset < OFFSET_MAX)

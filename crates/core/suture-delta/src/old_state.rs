@@ -8,6 +8,8 @@ use crate::report::{AlreadyRun, Report};
 
 /// How the note for a doubt begins.
 const DOUBT: &str = "old state is unknown: ";
+/// How the note for a path begins.
+const PATH: &str = "the path of old state: ";
 /// The note of a delta for a Go program whose twin is not whole.
 pub const UNKNOWN_CALLERS: &str = "only some packages of the program were rebuilt, so the others were not searched for results of the old code";
 /// Parts of the notes in which earlier releases have stated a doubt.
@@ -39,6 +41,16 @@ impl OldState {
 /// The note which says that the results of a function could not be followed. `why` is a clause that follows its name.
 pub fn doubt_note(function: &str, why: &str) -> String {
     format!("{DOUBT}{function} {why}")
+}
+
+/// The note with the functions through which an old result goes. They end with its holder.
+pub fn path_note(names: &[&str]) -> String {
+    format!("{PATH}{}", names.join(" → "))
+}
+
+/// The names in such a note.
+pub fn path_in(note: &str) -> Option<Vec<&str>> {
+    Some(note.strip_prefix(PATH)?.split(" → ").collect())
 }
 
 /// The doubt that a note states, if any.

@@ -39,6 +39,8 @@ pub enum PatchEvidence {
     NotProtected,
     /// It is on, and no obstacle is known.
     Applied,
+    /// A test has also shown that it closes the vulnerability in a warm program of tests, which is not the daemon.
+    Tested,
     /// A probe has also shown that it closes the vulnerability in a copy that had served requests.
     Verified,
 }
@@ -54,6 +56,7 @@ impl PatchEvidence {
         match self {
             Self::NotProtected => "not protected",
             Self::Applied => "applied with no known obstacle, but not verified by a probe",
+            Self::Tested => "tested in a program of tests, but not verified by a probe of the daemon",
             Self::Verified => "verified by a probe",
         }
     }

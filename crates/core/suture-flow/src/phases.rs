@@ -61,6 +61,19 @@ pub trait Phases<'d>: Program<'d> {
         )
     }
 
+    /// Those, if a step is among them, and otherwise the steps in its other loops that call anything.
+    fn rounds(&self, (function, at): Site) -> Rc<BTreeSet<usize>> {
+        let (body, serving) = (self.body(function), self.serving(function));
+        let may_wait =
+            |all: &BTreeSet<usize>| all.iter().any(|at| body.is(*at, Action::Call) && !serving.contains(at));
+        let find = || Rc::new(body.loops().into_iter().filter(may_wait).flatten().collect());
+        if serving.contains(&at) {
+            serving
+        } else {
+            Rc::clone(self.memo().repeated.borrow_mut().entry(function).or_insert_with(find))
+        }
+    }
+
     /// Whether a loop with these steps is a serving one.
     fn serves(&self, function: Id, steps: &BTreeSet<usize>) -> bool {
         let body = self.body(function);

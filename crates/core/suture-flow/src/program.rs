@@ -30,10 +30,21 @@ pub enum Keeper {
     Variable(Id),
     /// The frame or the receiver of a function, or a thread that it starts.
     Function(Id),
+    /// The variables of a serving loop in this function, until its frame ends.
+    Loop(Id),
     /// The pool that this function fills.
     Pool(Id),
     /// The callers of this constructor, which the build doesn't show.
     Callers(Id),
+}
+
+impl Keeper {
+    /// Its variable or function.
+    pub fn id(self) -> Id {
+        let (Self::Variable(id) | Self::Function(id) | Self::Loop(id) | Self::Pool(id) | Self::Callers(id)) =
+            self;
+        id
+    }
 }
 
 /// The beginning of code that runs once.
@@ -65,10 +76,13 @@ impl Runs {
 #[derive(Debug, Default)]
 pub struct Memo {
     pub(crate) serving: RefCell<FxHashMap<Id, Rc<BTreeSet<usize>>>>,
+    pub(crate) repeated: RefCell<FxHashMap<Id, Rc<BTreeSet<usize>>>>,
     pub(crate) runs: RefCell<FxHashMap<Id, Runs>>,
     pub(crate) threads: RefCell<FxHashMap<Id, bool>>,
     /// The functions whose values a search has not followed to their end, each with the first reason.
     pub doubts: RefCell<BTreeMap<Id, String>>,
+    /// Each function with one whose other loops carry its values. Only a process shows whether those wait.
+    pub loops: RefCell<BTreeSet<(Id, Id)>>,
     /// The functions through which the values of a function reach a keeper.
     pub paths: RefCell<BTreeMap<(Id, Keeper), Vec<Id>>>,
 }

@@ -67,6 +67,8 @@ pub struct Search<'a, P> {
     found: BTreeSet<Keeper>,
     /// The function that has made the values.
     start: Id,
+    /// Whether any of them is a verdict or a number.
+    has_number: bool,
 }
 
 impl<'a, 'd, P: Program<'d>> Search<'a, P> {
@@ -74,6 +76,7 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
     pub fn keepers(program: &'a P, function: Id, starts: impl IntoIterator<Item = Start>) -> Vec<Keeper> {
         Self::run(program, function, |search, first| {
             for Start { used, change, is_certain, is_plain } in starts {
+                search.has_number |= is_plain;
                 search.leave(&Context { change, is_certain, is_plain, ..first.clone() }, used);
             }
         })
@@ -98,7 +101,13 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
     }
 
     fn run(program: &'a P, function: Id, begin: impl FnOnce(&mut Self, &Context)) -> Vec<Keeper> {
-        let mut search = Self { program, open: VecDeque::new(), found: BTreeSet::new(), start: function };
+        let mut search = Self {
+            program,
+            open: VecDeque::new(),
+            found: BTreeSet::new(),
+            start: function,
+            has_number: false,
+        };
         let (change, calls, path, mut seen) =
             (Change::Computed, Vec::new(), vec![function], FxHashSet::default());
         begin(
@@ -139,7 +148,9 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
             Change::Chosen => !self.program.runs_at(site).roots.is_empty(),
             Change::Computed => true,
         };
-        if counts && self.found.insert(keeper) {
+        if !counts {
+            self.lose_number(context, "a request has stored");
+        } else if self.found.insert(keeper) {
             self.program
                 .memo()
                 .paths
@@ -166,6 +177,16 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
         self.program.memo().doubts.borrow_mut().entry(self.start).or_insert_with(text);
     }
 
+    /// The same for a verdict or a number that the rules leave out. Other such values are mostly accepted input.
+    fn lose_number(&self, context: &Context, why: &str) {
+        if self.has_number
+            && context.change != Change::Checked
+            && (context.is_plain || context.change == Change::Computed)
+        {
+            self.give_up(why, context.function);
+        }
+    }
+
     fn follow(&mut self, context: &Context, value @ (origin, _): Origin) {
         let body = self.program.body(context.function);
         for used @ (at, place) in body.possible_uses(value) {
@@ -182,19 +203,21 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
                 Action::Compute | Action::Load if context.passes_through(&body, used) => {
                     for to in step.writes.iter().filter(|to| **to != Place::Flags) {
                         self.add(
-                            &context.doubtful_if(step.action == Action::Load),
+                            &context.doubtful_if(!step.reads.contains(&place)),
                             Lead::Value((Some(at), *to)),
                         );
                     }
                 }
+                Action::Compute | Action::Load
+                    if step.reads.contains(&place)
+                        && !(context.is_plain && context.change == Change::Computed) =>
+                {
+                    self.lose_number(context, "mix with others");
+                }
                 _ => {}
             }
-            if context.distance > 0
-                && context.change != Change::Checked
-                && (self.is_held_in_loop(context, origin, at)
-                    || origin.is_some_and(|origin| self.is_set_in_loop(context, origin, used)))
-            {
-                self.keep(context, origin.unwrap_or(0), Keeper::Function(context.function));
+            if context.distance > 0 && context.change != Change::Checked {
+                self.check_loops(context, origin, used);
             }
         }
     }

@@ -67,6 +67,7 @@ pub(crate) struct Changes<'p, 'd> {
     pub(crate) parked: Parked,
     pub(crate) with_other_fields: BTreeSet<String>,
     pub(crate) already_run: Vec<AlreadyRun>,
+    pub(crate) in_loops: Vec<old_state::InLoops>,
     pub(crate) stores: Stores,
     pub(crate) data: Vec<DataChange>,
     pub(crate) notes: Vec<String>,
@@ -137,8 +138,7 @@ impl<'p, 'd> Changes<'p, 'd> {
             of_frames,
         ];
         add_unrelated(&mut refusals, later.concat());
-        let already_run = old_state::find(&edits, &functions, &variables.overwritten);
-        let doubts = old_state::doubts(&edits, &already_run);
+        let state = old_state::find(&edits, &functions, &variables.overwritten, !options.below.is_empty());
         let stores = if refusals.is_empty() { stores::find(&edits, start.hooks) } else { Stores::default() };
         let parked = parked::find(&edits, &functions, &awaited);
         drop(edits);
@@ -152,7 +152,7 @@ impl<'p, 'd> Changes<'p, 'd> {
             })
         });
         let notes =
-            [types.notes, variables.notes, start.notes, old_code.notes, waits.chain(doubts).collect()]
+            [types.notes, variables.notes, start.notes, old_code.notes, waits.chain(state.notes).collect()]
                 .concat();
         let mut changes = Self {
             pairs,
@@ -171,11 +171,12 @@ impl<'p, 'd> Changes<'p, 'd> {
             parked,
             with_other_fields: types.with_other_fields,
             already_run: Vec::new(),
+            in_loops: state.in_loops,
             stores,
             notes,
             refusals,
         };
-        changes.add_already_run(already_run, options);
+        changes.add_already_run(state.lasting, options);
         changes
     }
 

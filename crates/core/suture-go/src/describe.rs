@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashSet;
-use suture_delta::report::{ChangedFunction, DataChange, FunctionRef, Readers, Report};
+use suture_delta::model::Range;
+use suture_delta::report::{AlreadyRun, ChangedFunction, DataChange, FunctionRef, Readers, Report};
 use suture_diff::Options;
 use suture_diff::critical::{self, Reach, Start};
 use suture_diff::impact::CallGraph;
@@ -23,7 +24,20 @@ pub(crate) fn describe(
 ) {
     let (old, new) = (changes.pairs.old, changes.pairs.new);
     (report.notes, report.data) = (changes.notes.clone(), changes.data.clone());
+    report
+        .notes
+        .extend(old.find("testing.MainStart", false).map(|_| suture_delta::go::TEST_PROGRAM.to_owned()));
     report.already_run.clone_from(&changes.already_run);
+    for found in &changes.in_loops {
+        let symbols =
+            found.functions.iter().map(|id| changes.process.symbol(*id)).filter(|own| own.address != 0);
+        let loops: Vec<_> =
+            symbols.map(|own| Range { start: own.address, end: own.address + u64::from(own.size) }).collect();
+        if found.serves || !loops.is_empty() {
+            let listed = if found.serves { &mut report.already_run } else { &mut report.in_loops };
+            options.list_old_results(AlreadyRun { loops, ..found.run.clone() }, listed, &mut report.notes);
+        }
+    }
     for (before, after, is_alike) in &changes.replaced {
         let FunctionRef { name, symbol, file, line, size } = function(new, *after);
         let why = if *is_alike { "what it refers to" } else { "code" }.to_owned();

@@ -163,7 +163,7 @@ impl Emitter<'_, '_> {
         let itabs: Vec<_> = carried.iter().filter(is_itab).map(itab).collect();
         let is_preemptible = self.changes.replaced.iter().any(|(before, ..)| self.is_preemptible(*before));
         let module = GoModule {
-            runtime: runtime::of(old, is_preemptible)?,
+            runtime: runtime::of(old, is_preemptible, !self.changes.in_loops.is_empty())?,
             descriptor: Target::Symbol(described.descriptor),
             types_end: Target::Symbol(described.types_end),
             module_list: described

@@ -3,6 +3,8 @@
 //! The stop that switches a patch on lists those frames in a table of its image. Each is known by its thread, its
 //! return address, and the place of that on the stack, which the next call after its end overwrites. A later call from
 //! the same place looks alike, so the answer errs towards an old frame.
+//!
+//! The frames of Go move, so each is known only by its goroutine. They are listed just after the stop.
 
 use std::collections::BTreeSet;
 
@@ -72,24 +74,56 @@ impl Loops {
         numbering: u64,
         has_thread: &dyn Fn(u64) -> bool,
     ) -> Vec<&AlreadyRun> {
-        let word = |address| memory.read_u64(address).ok();
-        let live = || {
-            let count = word(self.table)?.checked_sub(1).filter(|count| *count <= FRAMES_MAX as u64)?;
-            let (mut live, knows_threads) = (BTreeSet::new(), word(self.table + 8)? == numbering);
-            for entry in (0..count).map(|number| self.table + 16 + 32 * number) {
-                // The stack of a thread that has ended may be unmapped, or belong to the next one.
-                if word(word(entry)?) == Some(word(entry + 8)?)
-                    && (!knows_threads || has_thread(word(entry + 24)?))
-                {
-                    live.insert(word(entry + 16)?);
-                }
-            }
-            Some(live)
-        };
-        let live = live();
+        let live = self.read(memory).map(|(earlier, frames)| {
+            // The stack of a thread that has ended may be unmapped, or belong to the next one.
+            let is_live = |&[slot, pc, _, thread]: &[u64; 4]| {
+                memory.read_u64(slot).ok() == Some(pc) && (earlier != numbering || has_thread(thread))
+            };
+            frames.into_iter().filter(is_live).map(|[.., index, _]| index).collect()
+        });
+        self.chosen(live.as_ref())
+    }
+
+    /// The same for Go. `now` has the frames that are there. If the table lacks some, each of those counts.
+    pub fn remaining_of(&self, memory: &dyn Memory, now: &OldFrames) -> Vec<&AlreadyRun> {
+        let listed = self.read(memory).map(|(_, frames)| frames);
+        let old = now.frames.iter().filter(|frame| listed.as_ref().is_none_or(|all| all.contains(*frame)));
+        self.chosen((!now.is_incomplete).then(|| old.map(|[.., index, _]| *index).collect()).as_ref())
+    }
+
+    /// Adds a goroutine with a frame in this part of the code.
+    pub fn note_goroutine(&self, id: u64, code: Range, found: &mut OldFrames) {
+        let own = (0..).zip(&self.findings).filter(|(_, own)| own.loops.contains(&code));
+        found.frames.extend(own.map(|(index, _)| [0, 0, index, id]));
+    }
+
+    /// The numbering and the frames in the table, if it has them all.
+    fn read(&self, memory: &dyn Memory) -> Option<(u64, BTreeSet<[u64; 4]>)> {
+        let word = |index: u64| memory.read_u64(self.table + 8 * index).ok();
+        let count = word(0)?.checked_sub(1).filter(|count| *count <= FRAMES_MAX as u64)?;
+        let frame = |first: u64| Some([word(first)?, word(first + 1)?, word(first + 2)?, word(first + 3)?]);
+        word(1).zip((0..count).map(|number| frame(2 + 4 * number)).collect())
+    }
+
+    fn chosen(&self, indexes: Option<&BTreeSet<u64>>) -> Vec<&AlreadyRun> {
         let all = (0..).zip(&self.findings);
-        all.filter(|(index, _)| live.as_ref().is_none_or(|live| live.contains(index)))
-            .map(|(_, own)| own)
-            .collect()
+        all.filter(|(index, _)| indexes.is_none_or(|own| own.contains(index))).map(|(_, own)| own).collect()
+    }
+}
+
+impl OldFrames {
+    /// Frames of which nothing is known.
+    pub fn unknown() -> Self {
+        Self { is_incomplete: true, ..Self::default() }
+    }
+
+    /// Keeps those that a later look has found too.
+    pub fn retain(&mut self, later: &Self) {
+        self.frames.retain(|frame| later.is_incomplete || later.frames.contains(frame));
+    }
+
+    /// Whether none was found.
+    pub fn is_empty(&self) -> bool {
+        self.frames.is_empty()
     }
 }

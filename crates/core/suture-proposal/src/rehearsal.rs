@@ -1,4 +1,4 @@
-//! The rehearsal files that are derived: for a service of the distribution, for another program, and for a jar.
+//! The rehearsal files that are derived: for a service of the distribution, another program, a jar, and a running daemon.
 
 use std::collections::BTreeSet;
 
@@ -66,6 +66,39 @@ pub fn of_jars(names: &[&str]) -> Option<String> {
 /// For a program that serves without any argument. It lies beside the file, as `program`.
 pub fn of_program() -> String {
     file([("copy", vec!["program"].into()), ("start", "./program".into())])
+}
+
+/// How a running daemon was started.
+#[derive(Debug, Default)]
+pub struct Invocation {
+    /// Its working directory.
+    pub directory: String,
+    /// Its program and its arguments.
+    pub words: Vec<String>,
+    /// The directories that its copy gets empty.
+    pub empty: BTreeSet<String>,
+    /// The files that it gets. Each lies beside the rehearsal file as `files/INDEX`.
+    pub files: Vec<String>,
+}
+
+/// For a copy beside the daemon itself. That must not starve it, and its timing says nothing. `None` for a word with a NUL.
+pub fn of_daemon(Invocation { directory, words, empty, files }: &Invocation) -> Option<String> {
+    let quoted = |word: &String| shlex::try_quote(word).ok().map(std::borrow::Cow::into_owned);
+    let mut lines = vec!["echo 1000 > /proc/self/oom_score_adj".to_owned()];
+    for path in empty.iter().chain([directory]) {
+        lines.push(format!("mkdir -p {} || true", quoted(path)?));
+    }
+    // The fixed build is there already.
+    for (index, path) in files.iter().enumerate() {
+        lines.push(format!("[ -e {0} ] || install -D files/{index} {0}", quoted(path)?));
+    }
+    let command = words.iter().map(quoted).collect::<Option<Vec<_>>>()?.join(" ");
+    lines.push(format!("cd {} || true; exec {command}", quoted(directory)?));
+    Some(format!(
+        "version = 1\ncopy = [\"files\"]\nstart = {}\nshort_lived_workers = true\n\
+         compare = {{ runs = 1, time_ratio = 1000.0, memory_ratio = 1000.0 }}\nlimits = {{ timeout = \"30s\" }}\n",
+        Value::from(lines.join("\n"))
+    ))
 }
 
 /// Connections alone take too little time to compare it closely.

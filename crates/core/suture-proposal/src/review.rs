@@ -63,7 +63,7 @@ fn holes(
     Opened { record: Record { update, fates, .. }, facts, .. }: &Opened,
     probed: &Probed,
 ) -> Vec<String> {
-    let has_doubt = facts.iter().any(|facts| facts.doubt.is_some());
+    let has_doubt = facts.iter().any(|facts| facts.doubt.is_some()) || probed.doubt.is_some();
     let evidence = |id: &str| {
         if let Some(why) = facts.iter().find_map(|facts| facts.already_run.first()) {
             return format!("NOT PROTECTED where the old code has run: {why}");

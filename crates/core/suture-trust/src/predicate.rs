@@ -196,20 +196,26 @@ impl TestResult {
     /// The one for the time for which a JVM was slower after the patch, in milliseconds.
     pub const WARM_UP: &str = "warmUpMilliseconds";
 
-    /// The one for the evidence for the whole bundle: `verified`, `applied` or `not-protected`.
+    /// The one for the evidence for the whole bundle: `verified`, `tested`, `applied` or `not-protected`.
     pub const EVIDENCE: &str = "evidence";
 
     /// The one for the vulnerabilities that a probe has shown to be closed.
     pub const PROBED: &str = "verifiedVulnerabilities";
+
+    /// The one that is true if changed code has run only while a copy started.
+    pub const STARTUP_ONLY: &str = "ranOnlyAtStartup";
 
     /// The evidence for the whole bundle. Earlier releases and other tools state none.
     pub fn evidence(&self) -> Option<&str> {
         self.fields.get(Self::EVIDENCE)?.as_str()
     }
 
-    /// The vulnerabilities that a probe has shown to be closed.
+    /// What it has shown.
     pub fn probed(&self) -> crate::Probed {
-        self.fields.get(Self::PROBED).and_then(|ids| Deserialize::deserialize(ids).ok()).unwrap_or_default()
+        let ids = self.fields.get(Self::PROBED).and_then(|ids| Deserialize::deserialize(ids).ok());
+        let doubt = (self.fields.get(Self::STARTUP_ONLY) == Some(&Value::Bool(true)))
+            .then(|| "changed code ran while a rehearsal's copy started, and not afterwards".to_owned());
+        crate::Probed { ids: ids.unwrap_or_default(), doubt }
     }
 
     /// The warm-up, if the rehearsal has measured it.

@@ -1,4 +1,4 @@
-//! The vulnerabilities that the probes of rehearsals have shown to be closed.
+//! What rehearsals have shown: the vulnerabilities that their probes found closed, and a doubt about old state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,22 +6,30 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Outcome, Predicate, Verified};
 
-/// Their ids, for each build-id that was rehearsed.
+/// The findings. Only the ids are stored in this form.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Probed(pub BTreeMap<String, BTreeSet<String>>);
+#[serde(transparent)]
+pub struct Probed {
+    /// The ids of those vulnerabilities, for each build-id that was rehearsed.
+    pub ids: BTreeMap<String, BTreeSet<String>>,
+    /// Why it is unknown whether results of the old code stay in use.
+    #[serde(skip)]
+    pub doubt: Option<String>,
+}
 
 impl Probed {
     /// Whether a vulnerability was probed in each of these builds. There must be one.
     pub fn covers<'a>(&self, builds: impl IntoIterator<Item = &'a String>, id: &str) -> bool {
-        builds.into_iter().map(|build| self.0.get(build).is_some_and(|ids| ids.contains(id))).min()
+        builds.into_iter().map(|build| self.ids.get(build).is_some_and(|ids| ids.contains(id))).min()
             == Some(true)
     }
 
     /// Adds the results of another rehearsal.
     pub fn merge(&mut self, other: Self) {
-        for (build, ids) in other.0 {
-            self.0.entry(build).or_default().extend(ids);
+        for (build, ids) in other.ids {
+            self.ids.entry(build).or_default().extend(ids);
         }
+        self.doubt = self.doubt.take().or(other.doubt);
     }
 }
 

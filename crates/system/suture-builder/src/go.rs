@@ -120,7 +120,7 @@ impl Links {
         Ok(format!(
             r#"for argument; do
   case $argument in
-    build|install|-export)
+    build|install|-c|-export)
       export GOTMPDIR={directory} PATH="$PATH":{directory} GOFLAGS="$({real} env GOFLAGS) -work -toolexec=suture-go-tool"
       break ;;
   esac

@@ -92,7 +92,7 @@ impl Builds {
         let work = if tree.join("go.work").exists() { "" } else { "GOWORK=off" };
         let download = format!("{work} {variables} go list -e -deps -test {arguments}");
         let script = format!(
-            "cd {} && {variables} go test -c -vet=off -gcflags='-e -dwarf=false' -ldflags='-s -w' {trim} -o {} {arguments}",
+            "cd {} && {variables} go test -c -toolexec= -work=false -vet=off -gcflags='-e -dwarf=false' -ldflags='-s -w' {trim} -o {} {arguments}",
             quoted(&scratch.build_path()),
             quoted(&scratch.temporary().join(PROGRAM))
         );

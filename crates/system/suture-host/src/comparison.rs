@@ -233,6 +233,11 @@ pub fn is_partial(notes: &[String]) -> bool {
     notes.iter().any(|own| own == suture_delta::old_state::UNKNOWN_CALLERS)
 }
 
+/// Whether they show that it is for a program that `go test -c` has built.
+pub fn is_for_tests(notes: &[String]) -> bool {
+    notes.iter().any(|own| own == suture_delta::go::TEST_PROGRAM)
+}
+
 /// The build-id of a program, a library or a jar in hex; empty if there is none.
 pub fn build_id(content: &[u8]) -> String {
     let of_jar = || jar::Jar::open(content, content.len() as u64).ok().map(|jar| jar.build_id());

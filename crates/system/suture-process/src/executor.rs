@@ -13,6 +13,7 @@ use suture_delta::model::Range;
 use suture_livepatch::go::{self, Runtime};
 use suture_livepatch::image::{PatchImage, Record};
 use suture_livepatch::install::Installation;
+use suture_livepatch::loops::OldFrames;
 use suture_livepatch::memory::Memory;
 use suture_livepatch::operation::{Call, Commit, Input};
 use suture_livepatch::outcome::{Fault, Refusal};
@@ -232,7 +233,9 @@ impl<'p, 'j> Executor<'p, 'j> {
                         paged,
                     )
                 });
-                write(target, writer, commit, &first.map_err(StopError::Refused)?, all_stopped)
+                let mut first = first.map_err(StopError::Refused)?;
+                first.extend(commit.loops.iter().map(|loops| loops.write(&OldFrames::unknown(), 0)));
+                write(target, writer, commit, &first, all_stopped)
             };
             let memory = &target.memory;
             let section = CriticalSection {
@@ -243,7 +246,11 @@ impl<'p, 'j> Executor<'p, 'j> {
                 action: &action,
                 prefault: None,
             };
-            return self.conclude(stop(target.pid, &section), budget);
+            let stopped = stop(target.pid, &section);
+            if stopped.result.is_ok() {
+                target.list_goroutines(&commit.loops, switches);
+            }
+            return self.conclude(stopped, budget);
         }
         let awaited = awaited.as_ref();
         let passage = self.stub().ok().map(|stub| (stub, RETURNING.to_owned()));

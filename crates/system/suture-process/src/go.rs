@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use suture_delta::go::{GoRuntime, ITAB_TABLE_LEN, OldCode};
 use suture_delta::model::Range;
 use suture_delta::report::AlreadyRun;
-use suture_livepatch::go::{HookState, OldFrames, Runtime, Thread};
+use suture_livepatch::go::{Found, HookState, OldFrames, Runtime, Thread};
 use suture_livepatch::image::{PatchImage, Record, RecordedFunction};
 use suture_livepatch::memory::MemoryError;
 use suture_livepatch::outcome::Refusal;
@@ -216,22 +216,9 @@ impl TargetProcess {
         let mut old_code = module.all_old_code(image.record.bias);
         let former = self.former_patches(&image.record);
         old_code.extend(former.iter().copied().flat_map(code_of));
-        let (frames, mut goroutines) = (OldFrames::new(runtime, &old_code), vec![0; old_code.len()]);
-        let mut open = runtime.goroutines()?;
-        for look in 1..=LOOKS_MAX {
-            for goroutine in std::mem::take(&mut open) {
-                match frames.of(goroutine) {
-                    Ok(found) if !found.is_doubtful || look == LOOKS_MAX => {
-                        found.functions.into_iter().for_each(|function| goroutines[function] += 1);
-                    }
-                    Err(error) if look == LOOKS_MAX => return Err(error),
-                    _ => open.push(goroutine),
-                }
-            }
-            if open.is_empty() {
-                break;
-            }
-            std::thread::sleep(RETRY);
+        let mut goroutines = vec![0; old_code.len()];
+        for function in frames_in(runtime, &old_code)?.into_iter().flat_map(|found| found.functions) {
+            goroutines[function] += 1;
         }
         let closures = runtime.closures(&old_code)?;
         let values =
@@ -244,4 +231,25 @@ impl TargetProcess {
         });
         Ok(all.filter(|own| own.goroutines + own.closures + own.values > 0).collect())
     }
+}
+
+/// The goroutines that have frames of some functions.
+pub(crate) fn frames_in(runtime: Runtime<'_>, code: &[OldCode]) -> Result<Vec<Found>, MemoryError> {
+    let (frames, mut open, mut all) = (OldFrames::new(runtime, code), runtime.goroutines()?, Vec::new());
+    for look in 1..=LOOKS_MAX {
+        for goroutine in std::mem::take(&mut open) {
+            match frames.of(goroutine) {
+                Ok(found) if !found.is_doubtful || look == LOOKS_MAX => {
+                    all.extend((!found.functions.is_empty()).then_some(found));
+                }
+                Err(error) if look == LOOKS_MAX => return Err(error),
+                _ => open.push(goroutine),
+            }
+        }
+        if open.is_empty() {
+            break;
+        }
+        std::thread::sleep(RETRY);
+    }
+    Ok(all)
 }

@@ -1,20 +1,31 @@
 //! Lists the frames in the loops of a patch, while the stop checks the stacks anyway. They never prevent a switch.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
+use suture_delta::go::{GoRuntime, OldCode};
+use suture_delta::model::Range;
 use suture_delta::report::AlreadyRun;
-use suture_livepatch::image::Loops;
+use suture_livepatch::go::{GoSwitch, Runtime};
+use suture_livepatch::image::{Loops, Record};
 use suture_livepatch::loops::OldFrames;
 use suture_livepatch::outcome::Refusal;
 use suture_livepatch::stack_check::Forbidden;
 use suture_livepatch::switch::Write;
 
 use crate::address_space::AddressSpace;
+use crate::go::frames_in;
 use crate::proc;
 use crate::stack_check::{Obstacle, OffCpu, StackCheck, StackChecker};
 use crate::target::TargetProcess;
 use crate::tracee::Tracee;
+use crate::writer;
+
+/// How often the goroutines are read after a switch, and how long apart.
+const LOOKS: usize = 4;
+const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 /// What all tracer threads of one stop have found.
 pub(crate) struct Census<'c> {
@@ -38,27 +49,71 @@ fn numbering(pid: i32) -> u64 {
 
 impl TargetProcess {
     /// The findings of a patch whose loops still have a frame from before the switch, or may have one.
-    pub fn kept_in_loops<'i>(&self, loops: &'i Loops) -> Vec<&'i AlreadyRun> {
+    pub fn kept_in_loops<'i>(&self, record: &'i Record) -> Vec<&'i AlreadyRun> {
         let has_thread = |tid| i32::try_from(tid).is_ok_and(|tid| proc::has_thread(self.pid, tid));
-        loops.remaining(&self.memory, numbering(self.pid), &has_thread)
+        match (&record.loops, &record.go) {
+            (None, _) => Vec::new(),
+            (Some(loops), None) => loops.remaining(&self.memory, numbering(self.pid), &has_thread),
+            (Some(loops), Some(module)) => {
+                loops.remaining_of(&self.memory, &self.goroutines_in(loops, &module.runtime, record.bias))
+            }
+        }
+    }
+
+    /// Fills the tables of a Go program that has just been switched. A goroutine that only passes through is left out.
+    pub(crate) fn list_goroutines(&self, all: &[Loops], switches: &[GoSwitch]) {
+        for (loops, switch) in all.iter().zip(switches.first().into_iter().cycle()) {
+            let look = || self.goroutines_in(loops, &switch.module.runtime, switch.bias);
+            let mut found = look();
+            for _ in 1..LOOKS {
+                if !found.is_empty() {
+                    std::thread::sleep(LOOK_EVERY);
+                    found.retain(&look());
+                }
+            }
+            let Write::Bytes { address, bytes } = loops.write(&found, 0) else { continue };
+            // The count comes last. Without it, each goroutine in those loops counts as old.
+            let _ = writer::while_running(&self.memory, |writer| {
+                writer.write(address + 8, &bytes[8..]).and_then(|()| writer.write(address, &bytes[..8]))
+            });
+        }
+    }
+
+    fn goroutines_in(&self, loops: &Loops, layout: &GoRuntime, bias: u64) -> OldFrames {
+        let ranges = Vec::from_iter(loops.code().collect::<BTreeSet<_>>());
+        let code = |own: &Range| OldCode {
+            name: String::new(),
+            range: Range { start: own.start.wrapping_sub(bias), end: own.end.wrapping_sub(bias) },
+            closure_size: 0,
+        };
+        let all =
+            frames_in(Runtime::new(layout, bias, &self.memory), &ranges.iter().map(code).collect::<Vec<_>>());
+        let mut found = if all.is_err() { OldFrames::unknown() } else { self.no_frames(loops) };
+        for goroutine in all.unwrap_or_default() {
+            for index in goroutine.functions {
+                loops.note_goroutine(goroutine.id, ranges[index], &mut found);
+            }
+        }
+        found
+    }
+
+    /// The frames of a function that another patch has replaced are elsewhere.
+    fn no_frames(&self, loops: &Loops) -> OldFrames {
+        let mut others = self.images.iter().filter(|other| !other.record.image.contains(loops.table));
+        let is_moved = others.any(|other| other.head.switch && loops.are_replaced_by(&other.record));
+        if is_moved { OldFrames::unknown() } else { OldFrames::default() }
     }
 }
 
 impl<'c> Census<'c> {
     pub(crate) fn new(target: &TargetProcess, loops: &'c [Loops]) -> Self {
         let code: Vec<_> = loops.iter().flat_map(Loops::code).map(|range| (range, String::new())).collect();
-        let begin = |own: &Loops| {
-            let mut others = target.images.iter().filter(|other| !other.record.image.contains(own.table));
-            let mut found = OldFrames::default();
-            found.is_incomplete = others.any(|other| other.head.switch && own.are_replaced_by(&other.record));
-            found
-        };
         let numbering = if loops.is_empty() { 0 } else { numbering(target.pid) };
         Self {
             loops,
             numbering,
             code: Forbidden::new(&code, &[]),
-            found: Mutex::new(loops.iter().map(begin).collect()),
+            found: Mutex::new(loops.iter().map(|own| target.no_frames(own)).collect()),
         }
     }
 

@@ -71,13 +71,15 @@ impl Request<'_> {
                     Authorship { by: "root", in_group: self.members, ..Authorship::default() },
                 );
                 let bundle = bundle.map_err(|why| Failure::unexpected("no bundle can be made").why(&why))?;
-                if let Some(summary) = rehearse::as_offered(&bundle, (update, &made), self.sources, progress)?
+                let running = if self.rehearses { &survey.running[..] } else { &[] };
+                if let Some(summary) =
+                    rehearse::on_this_machine(&bundle, (update, &made), running, self.sources, progress)?
                 {
                     if let Some(why) = summary.failure() {
                         finding.fates = keeper::settled(made.fates, Some(&why));
                         continue 'updates;
                     }
-                    probed = summary.verified;
+                    probed = Probed { doubt: summary.doubt, ..summary.verified };
                 }
                 (bundle, made.fates)
             };

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use suture_agent::{BundleStatus, Identity, Probation, Wanted};
-use suture_host::listing::fixes::probe_file;
+use suture_host::listing::fixes::{doubt_file, probe_file};
 use suture_host::{Failure, files};
 use suture_node::StateDirectory;
 use suture_node::unloaded::{self, Unloaded};
@@ -283,8 +283,11 @@ impl Keeper {
         let audience = Audience::new(daemons.iter().map(|own| own.name.clone()).collect(), only);
         audience.union(&earlier.as_ref().map(Kept::audience).unwrap_or_default()).write(&mut rule);
         rule.insert("probation".to_owned(), format!("{}ms", probation.as_millis()).into());
-        if !probed.0.is_empty() {
+        if !probed.ids.is_empty() {
             write(&probe_file(&bundles().join(&file)), 0o644, serde_json::json!(probed).to_string())?;
+        }
+        if let Some(doubt) = &probed.doubt {
+            write(&doubt_file(&bundles().join(&file)), 0o644, doubt)?;
         }
         // A bundle has the source change, which may be private.
         write(&bundles().join(file), 0o600, bundle)?;
@@ -423,8 +426,8 @@ impl Keeper {
         self.store(progress)?;
         let files: BTreeSet<_> = gone.into_iter().map(|kept| kept.file).collect();
         for file in files.difference(&staying).map(|file| bundles().join(file)) {
-            // Only a bundle that was rehearsed has one.
-            let _ = fs::remove_file(probe_file(&file));
+            // Only a bundle that was rehearsed has these.
+            let _ = [probe_file(&file), doubt_file(&file)].map(fs::remove_file);
             fs::remove_file(&file).map_err(|error| files::unwritable(&file, &error))?;
         }
         if self.patches.is_empty() && !state().unloaded().exists() {

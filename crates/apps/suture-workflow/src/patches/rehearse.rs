@@ -6,9 +6,10 @@ use std::path::Path;
 use serde_json::Value;
 use suture_bundle::update::Packaging;
 use suture_fleet_api::proposal::plain;
-use suture_fleet_api::software::Service;
+use suture_fleet_api::software::{LoadedFile, Service};
 use suture_host::audit::act::INTERRUPTED;
 use suture_host::failure::Kind;
+use suture_host::software::Running;
 use suture_host::{Failure, files};
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::rehearsal;
@@ -16,7 +17,7 @@ use suture_proposal::update::Update;
 use suture_rehearsal::{Settings, Summary};
 use suture_trust::Digest;
 
-use super::{Sources, reason};
+use super::{Sources, reason, running_copy};
 use crate::Progress;
 use crate::ecosystems::{Job, Rehearsal};
 use crate::machine::long_way::Suture;
@@ -24,6 +25,8 @@ use crate::machine::{scratch, write};
 
 const BUNDLE: &str = "fix.bundle";
 const SETTINGS: &str = "rehearsal.toml";
+/// How many of the daemons that share a library are tried until a copy starts.
+const DAEMONS_MAX: usize = 3;
 
 struct Trial {
     /// The digest of the rehearsal file.
@@ -112,23 +115,49 @@ fn of_part(
     Ok((trials, untried))
 }
 
-/// Rehearses only if the user has written a rehearsal file. One that doesn't work says nothing about the patch.
-pub(crate) fn as_offered(
+/// Rehearses with the user's file, or else with a copy of one of the `running` daemons. A set-up that doesn't work says
+/// nothing about the patch.
+pub(crate) fn on_this_machine(
     bundle: &[u8],
-    built: (&Update, &Made),
+    built @ (update, made): (&Update, &Made),
+    running: &[Running],
     sources: &Sources,
     progress: &dyn Progress,
 ) -> Result<Option<Summary>, Failure> {
     let work = scratch()?;
     write(&work.path().join(BUNDLE), 0o644, bundle)?;
-    let trial = match offered(work.path(), built, sources, progress) {
+    let judged = |trial: Result<Option<Trial>, Failure>, what: String| match trial {
         Err(failure) if failure.code != INTERRUPTED => {
-            progress.note(&format!("{} can't judge the patch: {}", own_file(built.0), reason(&failure)));
-            None
+            progress.note(&format!("{what}: {}", reason(&failure)));
+            Ok(None)
         }
-        trial => trial?,
+        trial => Ok(trial?.map(|trial| trial.summary)),
     };
-    Ok(trial.map(|trial| trial.summary))
+    if sources.place(&own_file(update)).exists() {
+        return judged(
+            offered(work.path(), built, sources, progress),
+            format!("{} can't judge the patch", own_file(update)),
+        );
+    }
+    let (file, fixed) = (work.path().join(SETTINGS), fixed_builds(work.path(), made)?);
+    let is_patched =
+        |file: &LoadedFile| made.deltas.iter().any(|delta| delta.facts.old_build_id == file.build);
+    for own in running.iter().filter(|own| own.service.files.iter().any(is_patched)).take(DAEMONS_MAX) {
+        progress.step(&format!("rehearsing {} with a copy of {}", update.subject, own.service.name));
+        let attempt = || once(work.path(), &file, &fixed, sources, progress);
+        let trial =
+            running_copy::prepare(work.path(), own).and_then(|settings| write(&file, 0o644, settings));
+        // Nobody has made this copy dependable, so only a failure that repeats counts.
+        let trial = trial
+            .and_then(|()| attempt())
+            .and_then(|first| if first.summary.passed { Ok(first) } else { attempt() });
+        let trial = trial
+            .map_err(|failure| failure.help(format!("write {}", sources.place(&own_file(update)).display())));
+        if let Some(summary) = judged(trial.map(Some), format!("no rehearsal with {}", own.service.name))? {
+            return Ok(Some(summary));
+        }
+    }
+    Ok(None)
 }
 
 /// The code of the failure for a daemon that the user's own settings may start, although the derived ones don't.
@@ -238,7 +267,7 @@ fn own_file(update: &Update) -> String {
     format!("{}.rehearsal.toml", plain(&update.subject))
 }
 
-/// A derived rehearsal has no answers to compare, so only this one runs the fixed builds.
+/// Rehearses with the file that the user has written, if any.
 fn offered(
     work: &Path,
     (update, made): (&Update, &Made),

@@ -34,6 +34,10 @@ pub(crate) struct FixArgs {
     #[arg(long, conflicts_with = "undo")]
     pub(crate) again: bool,
 
+    /// Don't try a patch on a sandboxed copy of the daemon first, unless you have written a rehearsal file
+    #[arg(long, conflicts_with = "undo")]
+    pub(crate) no_rehearsal: bool,
+
     /// Revert the patches that `suture fix` applied
     #[arg(long)]
     pub(crate) undo: bool,

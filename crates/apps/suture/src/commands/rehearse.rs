@@ -127,6 +127,7 @@ fn rehearse(
         id: &facts.id,
         build: &facts.old_build_id,
         fixed: fixed.get(&facts.new_build_id).filter(|_| update.is_none()).map(Vec::as_slice),
+        is_for_tests: comparison::is_for_tests(&facts.notes),
     });
     let (deltas, fix) = (&deltas.collect::<Vec<_>>(), fixes::Fix::of(&args.file, bundle, None)?);
     let bases = args.bases.iter().map(|path| files::read_perhaps_bundle(path, "the base patch"));
@@ -184,7 +185,7 @@ fn text(document: &Document, look: Look) -> String {
     for id in &document.summary.untried {
         page.prose(INDENT, "not tried:", Tone::Strong, &format!("delta {id:.12} is for another build"));
     }
-    let Summary { functions, evidence, obstacle, warnings, .. } = &document.summary;
+    let Summary { functions, evidence, obstacle, doubt, warnings, .. } = &document.summary;
     for (mark, when) in [
         ("ran under load:", (false, true)),
         ("ran at startup and under load:", (true, true)),
@@ -200,6 +201,9 @@ fn text(document: &Document, look: Look) -> String {
     }
     for warning in warnings {
         page.prose(INDENT, "warning:", Tone::Warn, &clean(warning));
+    }
+    if let Some(doubt) = doubt {
+        page.prose(INDENT, "old state is unknown:", Tone::Warn, &clean(doubt));
     }
     match (obstacle, evidence) {
         (Some(why), _) => page.prose(INDENT, "not protected:", Tone::Bad, &clean(why)),

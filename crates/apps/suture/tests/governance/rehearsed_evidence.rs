@@ -45,6 +45,20 @@ fn rehearse(here: &Path, exit: i32, more: &str) -> Value {
     patch::json(here, exit, &REHEARSE)
 }
 
+/// The last example of the guide in a language.
+fn example(language: &str) -> &'static str {
+    let guide = include_str!("../../../../../docs/guides/rehearse.md");
+    let before_snapshots = guide.split("## Snapshots").next().unwrap();
+    before_snapshots.rsplit("```").find_map(|block| block.strip_prefix(language)).unwrap()
+}
+
+fn add_rule(here: &Path, rule: &str) {
+    let signing = include_str!("../../../../../policies/default/1-signing.cedar");
+    let running = include_str!("../../../../../policies/default/2-running.cedar");
+    fs::create_dir_all(here.join("trust/policy")).unwrap();
+    fs::write(here.join("trust/policy/rules.cedar"), [signing, running, rule].concat()).unwrap();
+}
+
 fn failed(answer: &Value) -> Vec<&Value> {
     let checks = answer["checks"].as_array().unwrap().iter();
     checks.filter(|check| check["passed"] == false).map(|check| &check["name"]).collect()
@@ -53,12 +67,7 @@ fn failed(answer: &Value) -> Vec<&Value> {
 #[test]
 fn a_probe_verifies_what_it_names_and_a_policy_can_require_that() {
     let here = project("evidence-verified", &["REQUEST"], &["CVE-2099-0001", "CVE-2099-0002"]);
-    let guide = include_str!("../../../../../docs/guides/rehearse.md");
-    let rule = guide.split("```").find_map(|block| block.strip_prefix("cedar")).unwrap();
-    let signing = include_str!("../../../../../policies/default/1-signing.cedar");
-    let running = include_str!("../../../../../policies/default/2-running.cedar");
-    fs::create_dir_all(here.join("trust/policy")).unwrap();
-    fs::write(here.join("trust/policy/rules.cedar"), [signing, running, rule].concat()).unwrap();
+    add_rule(&here, example("cedar"));
     for (verifies, ids, evidence) in [
         ("", json!([]), "applied"),
         ("'cve-2099-0002', 'CVE-2099-0003'", json!(["CVE-2099-0002"]), "applied"),
@@ -95,7 +104,11 @@ fn state_from_earlier_requests_shows_beside_the_fixed_build() {
 #[test]
 fn a_rehearsal_that_never_reaches_the_fix_says_so() {
     let here = project("evidence-unreached", &["STARTUP", "UNUSED"], &[]);
-    assert_eq!(rehearse(&here, 0, "compare.output = false")["evidence"], "not-protected");
+    let answer = rehearse(&here, 0, "compare.output = false");
+    assert_eq!(answer["evidence"], "not-protected");
+    assert_eq!(answer["doubt"], "configure ran while a copy started, and not afterwards");
+    add_rule(&here, &example("cedar").replace("unless", "when { context.patch.unknown_state } unless"));
+    assert!(check(&here, "fix.bundle", &[]).0.contains(&"verified-by-a-probe".to_owned()));
     let shown = transcript(&here, &REHEARSE);
     for line in [
         "ran only at startup: configure",
@@ -105,4 +118,53 @@ fn a_rehearsal_that_never_reaches_the_fix_says_so() {
     ] {
         assert!(shown.contains(line), "{shown}");
     }
+}
+
+#[test]
+fn a_test_that_passes_in_a_patched_program_of_tests_verifies_nothing() {
+    const RULES: &str = "package rules\n//go:noinline\nfunc Fits(n int) bool { return n < 200 }\n";
+    const TESTS: &str = r#"package rules
+import "testing"
+func TestUsual(t *testing.T) { if !Fits(5) { t.Fail() } }
+func TestFix(t *testing.T) { if Fits(150) { t.Fail() } }"#;
+    const BUILD: &str = "CGO_ENABLED=0 go test -c -trimpath -o rules.test";
+    let here = open("evidence-tested");
+    fs::create_dir(here.join("a")).unwrap();
+    let fix = format!(
+        "--- a/rules.go\n+++ b/rules.go\n@@ -2,2 +2,2 @@\n //go:noinline\n-{0}200 }}\n+{0}10 }}\n",
+        "func Fits(n int) bool { return n < "
+    );
+    for (name, text) in [
+        ("a/go.mod", "module example.org/rules\ngo 1.19\n"),
+        ("a/rules.go", RULES),
+        ("a/rules_test.go", TESTS),
+        ("a/main_test.go", example("go")),
+        ("fix", &fix),
+        (
+            "rehearsal.toml",
+            &format!("{}compare.time_ratio = 1000\ncompare.memory_ratio = 1000", example("toml")),
+        ),
+    ] {
+        fs::write(here.join(name), text).unwrap();
+    }
+    let mut build = std::process::Command::new(env!("CARGO_BIN_EXE_suture"));
+    build.args([
+        "build",
+        "--source=a",
+        "--patch=fix",
+        "--run",
+        BUILD,
+        "--artifact=rules.test",
+        "--keep=.",
+        "-ofix.delta",
+    ]);
+    let output = build.current_dir(&here).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    for (kept, name) in [("rules.test.old", "rules.test"), ("rules.test.new", "fixed")] {
+        fs::rename(here.join(kept), here.join(name)).unwrap();
+    }
+    patch::dossier(&here, &["fix.delta"]);
+    patch::bundle_of_fix(&here);
+    let answer = patch::json(&here, 0, &REHEARSE);
+    assert_eq!((&answer["evidence"], &answer["verified"]), (&json!("tested"), &json!({})), "{answer}");
 }

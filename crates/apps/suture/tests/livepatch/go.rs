@@ -2,6 +2,7 @@
 
 mod flows;
 mod hooks;
+mod loops;
 mod mixed;
 mod modules;
 mod old_state;

@@ -42,6 +42,7 @@ scenarios! {
     fix_go_histories
     fix_go_links
     fix_go_module
+    fix_rehearses
     fix_go_one_build
     fix_go_one_by_one
     fix_go_evidence

@@ -8,9 +8,9 @@ use suture_classfile::{Instruction, Method, shown};
 use suture_delta::jvm::Fact;
 
 use super::effects::{Change, Location, Root, Trace};
-use super::idioms;
-use super::products::{copies, is_accessor};
+use super::products::{copies, is_accessor, is_supplier};
 use super::program::{Id, Program};
+use super::{idioms, rounds};
 use crate::names::CONSTRUCTOR;
 
 /// The facts that show each location in a JVM, with its field.
@@ -34,6 +34,27 @@ pub(super) fn holders_of<'p>(
         holders.extend(copies.into_iter().flatten().map(|class| (Fact::Objects(shown(class)), field)));
     }
     holders
+}
+
+/// Where a changed value goes in a method without being followed or judged, as a clause after "makes values that".
+pub(super) fn unjudged<'p>(
+    program: &Program<'p>,
+    trace: &Trace<'_, 'p>,
+    by: Id<'p>,
+    depth: usize,
+) -> Option<&'static str> {
+    let is_stored = |&(place, location): &(usize, Location<'p>)| {
+        depth > 0
+            && (location.0 == Root::Static && trace.changes[place] == Change::Operands
+                || is_setting(program, trace, by, place, location))
+    };
+    if trace.writes.iter().any(is_stored) {
+        Some("may be stored")
+    } else if trace.effects.changes_result && is_supplier(program, by) {
+        Some("return to unknown callers")
+    } else {
+        rounds::keeps_result(program, trace, false).then_some("a loop may keep")
+    }
 }
 
 /// A method without input or result that only other jars call can do little but prepare something.

@@ -12,7 +12,7 @@ use suture_delta::old_state::doubt_note;
 use super::copies::is_recycled;
 use super::effects::{Analysis, Cause, Change, Effects, Root, Trace};
 use super::flow::Flow;
-use super::holders::{holders_of, is_setting, is_setup};
+use super::holders::{holders_of, is_setting, is_setup, unjudged};
 use super::null_fields::{dereferenced, is_first_set_by};
 use super::products::{class_of, has_input, is_supplier, products_of, returns};
 use super::program::{Id, Program, Side, id, key};
@@ -58,6 +58,8 @@ pub(super) struct Search<'p> {
     unfinished: BTreeSet<(Id<'p>, Id<'p>)>,
     /// The same for changed methods that only write to the objects of their callers.
     unfinished_writes: BTreeSet<Id<'p>>,
+    /// The changed methods whose results go where no rule judges them, each with the first reason.
+    doubts: BTreeMap<Id<'p>, String>,
     /// Whether verdicts were still being passed on in the last round.
     is_exhausted: bool,
     stored: BTreeSet<Stored<'p>>,
@@ -210,6 +212,9 @@ pub(super) fn describe(
             findings.notes.insert(doubt_note(&symbol, why));
         }
     }
+    for ([class, name, _], why) in &search.doubts {
+        findings.notes.insert(doubt_note(&names::member(class, name), why));
+    }
     for [class, name, _] in &search.unfinished_writes {
         findings.notes.insert(doubt_note(
             &names::member(class, name),
@@ -360,7 +365,7 @@ impl<'p> Search<'p> {
         let (mut effects, mut lasting, mut products) = (Effects::default(), BTreeSet::new(), BTreeSet::new());
         let (mut settings, mut returns_product, mut holders) = (Vec::new(), true, Vec::new());
         // The locations that get the result of a callee as it is, and those that get something else.
-        let (mut cached, mut derived) = (BTreeSet::new(), BTreeSet::new());
+        let (mut cached, mut derived, mut doubt) = (BTreeSet::new(), BTreeSet::new(), None);
         for (side, other) in
             [(Side::Old, Side::New), (Side::New, Side::Old)].into_iter().skip((!is_changed).into())
         {
@@ -381,8 +386,8 @@ impl<'p> Search<'p> {
                     cached.insert(location);
                 }
             }
-
-            if !is_changed && rounds::keeps_result(program, &trace) {
+            doubt = doubt.or_else(|| unjudged(program, &trace, by, depth));
+            if !is_changed && rounds::keeps_result(program, &trace, true) {
                 holders.push((Fact::Running(shown(by[0]), shown(by[1])), None));
             }
             returns_product &= returns(&flow)
@@ -421,6 +426,15 @@ impl<'p> Search<'p> {
             .extend((effects.changes_result && idioms::fills_cache(method)).then_some((Root::Static, None)));
         holders.extend(products.into_iter().map(|class| (Fact::Objects(shown(&class)), None)));
         holders.extend(holders_of(program, (by, method), lasting, depth));
+        for (cause, why) in effects
+            .causes
+            .iter()
+            .filter_map(|cause| Some((cause.method, doubt.filter(|_| holders.is_empty())?)))
+        {
+            self.doubts
+                .entry(cause)
+                .or_insert_with(|| format!("makes values that {why} in {}", names::member(by[0], by[1])));
+        }
         for (holder, field) in holders {
             for &Cause { method: cause, constructed, product } in &effects.causes {
                 // A static cache has no old result unless an object of the result's class lives.

@@ -16,8 +16,9 @@ use super::program::{Program, Side};
 /// How many calls below a loop its wait may be.
 const WAIT_DEPTH: u32 = 3;
 
-/// Whether a loop that waits for input uses a changed result, from a variable that is older than the loop.
-pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>) -> bool {
+/// Whether a loop uses a changed result, from a variable that is older than the loop. `serves` chooses those that are
+/// known to wait for input, or the others.
+pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>, serves: bool) -> bool {
     let flow = trace.flow;
     flow.instructions.iter().enumerate().any(|(end, last)| {
         let Instruction::Jump(_, start) = *last else { return false };
@@ -33,7 +34,7 @@ pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>) -> bool
         };
         start <= end
             && !trace.results.is_empty()
-            && waits(program, &flow.instructions[start..=end], WAIT_DEPTH)
+            && waits(program, &flow.instructions[start..=end], WAIT_DEPTH) == serves
             && ((start..=end).any(is_kept) || decides_on_state(trace, &(start..=end), &derived))
     })
 }

@@ -1,7 +1,7 @@
 //! The parts of a report.
 
 use super::brief::brief;
-use suture_delta::old_state::doubt_in;
+use suture_delta::old_state::{doubt_in, path_in};
 use suture_delta::refusal::Refusal;
 use suture_delta::report::{DataChange, FunctionRef, Impact, Readers, Report, Unmatched, Verdict};
 use suture_text::page::{Cell, Column, INDENT, Page, Tone, counted, grouped, listed};
@@ -50,6 +50,16 @@ fn already_run(report: &Report, text: &mut Page) {
     text.heading("a process that has run this code will not be protected");
     for code in &report.already_run {
         text.prose(INDENT, "·", Tone::Bad, &format!("{} {}", brief(&code.function), code.why));
+        for path in
+            report.notes.iter().filter_map(|note| path_in(note)).filter(|path| path[0] == code.function)
+        {
+            text.prose(
+                2 * INDENT,
+                "path:",
+                Tone::Faint,
+                &path.into_iter().map(brief).collect::<Vec<_>>().join(" → "),
+            );
+        }
     }
     let help =
         "the results of the old code stay in use: restart with the fixed build, or let the patch repair them";
@@ -217,7 +227,8 @@ pub(super) fn critical(report: &Report, text: &mut Page) {
 }
 
 pub(super) fn notes(notes: &[String], text: &mut Page) {
-    let notes: Vec<_> = notes.iter().filter(|note| doubt_in(note).is_none()).collect();
+    let notes: Vec<_> =
+        notes.iter().filter(|note| doubt_in(note).is_none() && path_in(note).is_none()).collect();
     if notes.is_empty() {
         return;
     }

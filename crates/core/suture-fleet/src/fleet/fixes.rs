@@ -91,7 +91,7 @@ impl Fleet {
         for (digest, bundle) in &self.bundles {
             // Evidence also ends when its key is revoked.
             let may_differ =
-                |known: &Known| known.statements != bundle.statements || !known.probed.0.is_empty();
+                |known: &Known| known.statements != bundle.statements || !known.probed.ids.is_empty();
             if self.fixes.0.get(digest).is_none_or(may_differ)
                 && let Ok(Assessment { fix, probed, .. }) = source.assess(digest, bundle)
             {

@@ -1,4 +1,4 @@
-//! Finds the flags and counters that a serving loop sets after it has tested a value.
+//! Finds the flags and counters that a loop sets after it has tested a value.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ impl<'d, P: Program<'d>> Search<'_, P> {
     /// Whether a later request can tell which way the branches have gone that depend on a use of `origin`.
     pub(super) fn decides_on_state(&self, context: &Context, origin: usize, used: Use) -> bool {
         let (program, function) = (self.program, context.function);
-        let (body, serving) = (program.body(function), program.serving(function));
+        let (body, rounds) = (program.body(function), program.rounds((function, used.0)));
         if !context.is_plain && self.is_position(&body, origin, used.0) {
             return false;
         }
@@ -21,7 +21,7 @@ impl<'d, P: Program<'d>> Search<'_, P> {
         // Other waits belong to the same request, unless the loop reads the next one at its end.
         let mut waits: Vec<_> = body
             .all(Action::Call)
-            .filter(|at| serving.contains(at) && program.waits(function, &[*at]))
+            .filter(|at| rounds.contains(at) && program.waits(function, &[*at]))
             .collect();
         if waits.iter().any(|at| iteration.starts.contains(at)) {
             waits.retain(|at| iteration.starts.contains(at));
@@ -40,10 +40,10 @@ impl<'d, P: Program<'d>> Search<'_, P> {
         while let Some(user) = users.pop() {
             let (is_kept, starts) = match body.steps[user].action {
                 _ if !tested.insert(user) => continue,
-                Action::Call | Action::Store => filled(&body, user, &serving),
+                Action::Call | Action::Store => filled(&body, user, &rounds),
                 _ => {
                     let steps = iteration.controlled_by(user);
-                    (steps.iter().any(is_stored), assigned(&body, user, &steps, &serving))
+                    (steps.iter().any(is_stored), assigned(&body, user, &steps, &rounds))
                 }
             };
             let is_used =
@@ -68,10 +68,10 @@ impl<'d, P: Program<'d>> Search<'_, P> {
     /// Whether the value that a step finds in a place is more than a statistic or a position after the next wait.
     /// Adds the branches that test it before then, and the calls and stores that get it.
     fn is_used_later(&self, function: Id, start: Use, waits: &[usize], users: &mut Vec<usize>) -> bool {
-        let (body, serving) = (self.program.body(function), self.program.serving(function));
+        let (body, rounds) = (self.program.body(function), self.program.rounds((function, start.0)));
         let (mut open, mut seen, mut is_used) = (vec![(start, false)], FxHashSet::default(), false);
         while let Some(state @ ((at, place), is_later)) = open.pop() {
-            if !serving.contains(&at) || !seen.insert(state) {
+            if !rounds.contains(&at) || !seen.insert(state) {
                 continue;
             }
             let step = &body.steps[at];
@@ -109,14 +109,14 @@ impl<'d, P: Program<'d>> Search<'_, P> {
 }
 
 /// Whether a call decodes into an object that is older than the loop, and where the newer ones are that it or a store may fill.
-fn filled(body: &Body<'_>, call: usize, serving: &BTreeSet<usize>) -> (bool, Vec<Use>) {
+fn filled(body: &Body<'_>, call: usize, rounds: &BTreeSet<usize>) -> (bool, Vec<Use>) {
     let step = &body.steps[call];
     let arguments = match step.pointer {
         _ if body.is_indirect(call) => PASSED.to_vec(),
         Some((base, _)) => vec![base],
         None => step.reads.clone(),
     };
-    let is_new = |(made, _): &Origin| made.is_some_and(|at| serving.contains(&at));
+    let is_new = |(made, _): &Origin| made.is_some_and(|at| rounds.contains(&at));
     let lent = step.loans.iter().map(|(_, slot)| *slot);
     let pointers = arguments.into_iter().chain(lent.clone()).flat_map(|place| body.origins(call, place));
     let (new, old): (Vec<_>, Vec<_>) = pointers
@@ -132,9 +132,9 @@ fn filled(body: &Body<'_>, call: usize, serving: &BTreeSet<usize>) -> (bool, Vec
 }
 
 /// The steps that follow those which a branch controls, each with a place whose value depends on the path.
-fn assigned(body: &Body<'_>, branch: usize, steps: &BTreeSet<usize>, serving: &BTreeSet<usize>) -> Vec<Use> {
+fn assigned(body: &Body<'_>, branch: usize, steps: &BTreeSet<usize>, rounds: &BTreeSet<usize>) -> Vec<Use> {
     let edges = steps.iter().chain([&branch]).flat_map(|from| body.next[*from].iter().map(|to| (*from, *to)));
-    let exits: Vec<_> = edges.filter(|(_, to)| !steps.contains(to) && serving.contains(to)).collect();
+    let exits: Vec<_> = edges.filter(|(_, to)| !steps.contains(to) && rounds.contains(to)).collect();
     let origins_after = |at: usize, place: Place| -> BTreeSet<_> {
         match &body.steps[at] {
             step if !step.overwrites(place) => body.origins(at, place).into_iter().collect(),

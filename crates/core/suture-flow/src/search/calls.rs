@@ -62,16 +62,15 @@ impl<'d, P: Program<'d>> Search<'_, P> {
 
     fn dispatch(&mut self, context: &Context, at: usize, place: Place) {
         let program = self.program;
-        if self.dispatches(context) {
-            for callee in
-                program.callees((context.function, at)).into_iter().filter(|id| !program.is_library(*id))
-            {
-                if program.signature(callee, false).iter().any(|(own, _)| *own == place) {
-                    self.enter(context, at, callee, place);
-                }
-            }
-        } else if context.change == Change::Computed {
+        let callees =
+            if self.dispatches(context) { program.callees((context.function, at)) } else { Vec::new() };
+        if callees.is_empty() && context.change == Change::Computed {
             self.give_up("go to an unknown callee", context.function);
+        }
+        for callee in callees.into_iter().filter(|id| !program.is_library(*id)) {
+            if program.signature(callee, false).iter().any(|(own, _)| *own == place) {
+                self.enter(context, at, callee, place);
+            }
         }
     }
 
@@ -141,6 +140,12 @@ impl<'d, P: Program<'d>> Search<'_, P> {
             sites.extend(program.method_calls(function));
         } else if is_computed && program.is_called_indirectly(function) {
             self.give_up("return to unknown callers", function);
+        }
+        if !is_computed
+            && (program.is_called_indirectly(function)
+                || program.users(function).any(|user| program.takes(user, function)))
+        {
+            self.lose_number(context, "return to unknown callers");
         }
         sites.retain(|(id, at)| program.body(*id).is(*at, Action::Call));
         sites.into_iter().map(|(caller, at)| (context.moved_to(caller, Vec::new(), distance), at)).collect()

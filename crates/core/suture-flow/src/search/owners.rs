@@ -15,7 +15,7 @@ impl<'d, P: Program<'d>> Search<'_, P> {
             self.add(&context.doubtful_if(true), Lead::Value((Some(at), slot)));
         }
         if self.is_stored_in_loop(context, used) {
-            self.keep(context, at, Keeper::Function(context.function));
+            self.keep_in_loop(context, (at, at), Keeper::Function(context.function));
         }
         for (origin, place) in body.find_origins(at, place, true) {
             let Some(origin) = origin else {

@@ -1,8 +1,8 @@
-//! Finds values that a serving loop keeps in its own variables, such as the rights of its connection.
+//! Finds values that a loop keeps in its own variables, such as the rights of its connection.
 
 use std::collections::BTreeSet;
 
-use super::{Change, Context, Search};
+use super::{Change, Context, Keeper, Search};
 use crate::{
     Action, Body, Effect, Id, Operator, Origin, PASSED, Phases as _, Place, Program, Shape, Site, Step, Use,
     reach,
@@ -15,42 +15,79 @@ const OPERATIONS_MAX: usize = 3;
 type Flow = (usize, Use);
 
 impl<'d, P: Program<'d>> Search<'_, P> {
-    /// Whether a thread gets the value once, and uses it in its serving loop.
-    pub(super) fn is_held_in_loop(&self, context: &Context, origin: Option<usize>, at: usize) -> bool {
+    /// Notes the loop that keeps a value for this use.
+    pub(super) fn check_loops(&mut self, context: &Context, origin: Option<usize>, used @ (at, _): Use) {
+        let (function, set) =
+            (context.function, origin.filter(|origin| self.may_be_set(context, *origin, used)));
+        let returns_text = || matches!(self.program.signature(self.start, true)[..], [(_, Shape::Text), ..]);
+        // A flag is followed only within its loop, so it may outlast the frame.
+        let keeper = if set.is_some_and(|origin| {
+            (context.is_certain || returns_text()) && self.decides_on_state(context, origin, used)
+        }) {
+            Some(Keeper::Function(function))
+        } else if set.is_some_and(|origin| self.is_set_in_loop(context, origin, used)) {
+            Some(Keeper::Loop(function))
+        } else {
+            self.holding_thread(context, origin, at).map(Keeper::Loop)
+        };
+        if let Some(keeper) = keeper {
+            self.keep_in_loop(context, (origin.unwrap_or(0), at), keeper);
+        } else if set.is_none()
+            && (context.change == Change::Computed && !context.is_certain
+                || context.change == Change::Chosen && context.is_plain)
+            && origin.is_some_and(|origin| self.is_carried(function, origin, used))
+        {
+            self.give_up("a loop may keep", function);
+        }
+    }
+
+    /// Only a loop that is known to serve is a keeper in each process.
+    pub(super) fn keep_in_loop(&mut self, context: &Context, (origin, at): (usize, usize), keeper: Keeper) {
+        if self.program.serving(context.function).contains(&at) {
+            self.keep(context, origin, keeper);
+        } else if context.change == Change::Computed {
+            self.program.memo().loops.borrow_mut().insert((self.start, keeper.id()));
+        }
+    }
+
+    /// The first function of a thread that gets the value once, and uses it in a loop.
+    fn holding_thread(&self, context: &Context, origin: Option<usize>, at: usize) -> Option<Id> {
         let program = self.program;
         let (outer, call) =
             context.calls.first().map_or((context.function, origin), |(id, at)| (*id, Some(*at)));
-        let is_outside = |id, at: Option<usize>| at.is_none_or(|at| !program.serving(id).contains(&at));
-        context.calls.len() <= 1
+        let rounds = || program.rounds((context.function, at));
+        let is_held = context.calls.len() <= 1
             && (program.has(outer, Effect::Main) || program.is_thread(outer))
-            && is_outside(outer, call)
-            && is_outside(context.function, origin)
-            && !is_outside(context.function, Some(at))
+            && call.is_none_or(|call| !program.serving(outer).contains(&call))
+            && origin.is_none_or(|origin| !rounds().contains(&origin))
+            && rounds().contains(&at);
+        is_held.then_some(outer)
     }
 
-    /// Whether a step uses the value for a later request than the one for which the function got it.
-    pub(super) fn is_set_in_loop(&self, context: &Context, origin: usize, used: Use) -> bool {
-        if !self.counts_in_loop(context, used.0) {
-            return false;
-        }
-        let (program, function) = (self.program, context.function);
-        let (body, serving) = (&program.body(function), program.serving(function));
+    /// Whether the rules for the variables of a loop are for this use of what `origin` makes.
+    fn may_be_set(&self, context: &Context, origin: usize, (at, place): Use) -> bool {
+        let body = self.program.body(context.function);
         // A total has been judged with the value that went into it.
         let maker = &body.steps[origin];
-        let is_total =
-            maker.reads.len() > 1 && (adds(maker) || is_logical(maker)) && serving.contains(&origin);
+        let is_total = || {
+            maker.reads.len() > 1
+                && (adds(maker) || is_logical(maker))
+                && self.program.rounds((context.function, at)).contains(&origin)
+        };
         // Doubtful values include every register that a call clobbers, so only output parameters and texts count.
         let is_text = || {
             body.does(origin, Effect::MakesText)
-                && body.origins(used.0, used.1).contains(&(Some(origin), PASSED[0]))
+                && body.origins(at, place).contains(&(Some(origin), PASSED[0]))
         };
-        if is_total || !context.is_certain && body.target(origin) != Some(self.start) && !is_text() {
-            return false;
-        }
-        let returns_text = || matches!(program.signature(self.start, true)[..], [(_, Shape::Text), ..]);
-        if (context.is_certain || returns_text()) && self.decides_on_state(context, origin, used) {
-            return true;
-        }
+        self.counts_in_loop(context, at)
+            && !is_total()
+            && (context.is_certain || body.target(origin) == Some(self.start) || is_text())
+    }
+
+    /// Whether a step uses the value for a later request than the one for which the function got it.
+    fn is_set_in_loop(&self, context: &Context, origin: usize, used: Use) -> bool {
+        let function = context.function;
+        let (body, rounds) = (&self.program.body(function), self.program.rounds((function, used.0)));
         let is_carried = |&(origin, (at, place)): &Flow| {
             body.steps[at]
                 .lent(place)
@@ -60,13 +97,13 @@ impl<'d, P: Program<'d>> Search<'_, P> {
         if !context.is_plain {
             return is_carried(&(origin, used));
         }
-        if !serving.contains(&origin) || derived(body, (origin, used), is_logical).iter().any(is_carried) {
+        if !rounds.contains(&origin) || derived(body, (origin, used), is_logical).iter().any(is_carried) {
             return true;
         }
         // A total that the loop only adds to is a statistic, and one in the address of a buffer is a position.
         let totals = derived(body, (origin, used), |step| is_logical(step) || adds(step));
         let is_use =
-            |(from, (at, _)): &Flow| *from != origin && serving.contains(at) && !adds(&body.steps[*at]);
+            |(from, (at, _)): &Flow| *from != origin && rounds.contains(at) && !adds(&body.steps[*at]);
         let mut sums = totals.iter().flat_map(|total| derived(body, *total, adds));
         totals.iter().any(is_carried)
             && totals.iter().any(is_use)
@@ -82,8 +119,8 @@ impl<'d, P: Program<'d>> Search<'_, P> {
         };
         // A small map lives in the frame, and each use takes its address anew.
         let is_in_frame = |start: u64| {
-            let serving = self.program.serving(function);
-            let mut outside = body.steps.iter().enumerate().filter(|(at, _)| !serving.contains(at));
+            let rounds = self.program.rounds((function, at));
+            let mut outside = body.steps.iter().enumerate().filter(|(at, _)| !rounds.contains(at));
             outside.any(|(_, step)| step.address == Some(start) || step.writes.contains(&Place::Slot(start)))
         };
         let addresses = body.makers(at, pointer).filter(|made| body.is(*made, Action::FrameAddress));
@@ -100,16 +137,18 @@ impl<'d, P: Program<'d>> Search<'_, P> {
             && context.calls.is_empty()
             && (context.is_certain || context.distance == 1)
             && !self.program.is_library(context.function)
-            && self.program.serving(context.function).contains(&at)
+            && self.program.rounds((context.function, at)).contains(&at)
     }
 
-    /// Whether a serving loop sets a variable at `origin` that is older than the loop, and a step finds it in a place.
+    /// Whether a loop sets a variable at `origin` that is older than the loop, and a step finds it in a place.
     fn is_carried(&self, function: Id, origin: usize, used @ (at, place): Use) -> bool {
-        let (body, serving) = (self.program.body(function), self.program.serving(function));
-        if !serving.contains(&origin) || !serving.contains(&at) {
+        let (body, rounds) = (self.program.body(function), self.program.rounds((function, at)));
+        if !rounds.contains(&origin) || !rounds.contains(&at) {
             return false;
         }
-        let needs = |earlier: usize, later: usize| !body.after(0, |_, to| to != earlier).contains(&later);
+        let needs = |earlier: usize, later: usize| {
+            earlier == 0 || !body.after(0, |_, to| to != earlier).contains(&later)
+        };
         let firsts = body.origins(at, place);
         // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
         let is_earlier = || at == origin || firsts.len() > 1 && outlives_next_run(&body, origin, used);
@@ -123,11 +162,11 @@ impl<'d, P: Program<'d>> Search<'_, P> {
             round.contains(&origin)
                 && round.contains(&at)
                 && first.is_none_or(|first| needs(first, origin))
-                && self.program.serves(function, &round)
+                && (!self.program.serving(function).contains(&at) || self.program.serves(function, &round))
         };
         (!needs(origin, at) || is_earlier())
             && firsts.iter().any(is_older)
-            && (is_earlier() || !is_renewed(&body, &serving, origin, at))
+            && (is_earlier() || !is_renewed(&body, &rounds, origin, at))
     }
 
     /// Whether a step reads input into the buffer whose address it finds in a place.
@@ -154,7 +193,7 @@ fn outlives_next_run(body: &Body<'_>, origin: usize, used: Use) -> bool {
 }
 
 /// Whether a loop that has once run `origin` always runs it before a step, because a fixed mode decides that.
-fn is_renewed(body: &Body<'_>, serving: &BTreeSet<usize>, origin: usize, at: usize) -> bool {
+fn is_renewed(body: &Body<'_>, rounds: &BTreeSet<usize>, origin: usize, at: usize) -> bool {
     // Neither the frame pointer nor the buffer of a conversion is an object.
     let is_object = |&at: &usize| {
         !body.steps[at].writes.is_empty()
@@ -168,7 +207,7 @@ fn is_renewed(body: &Body<'_>, serving: &BTreeSet<usize>, origin: usize, at: usi
     };
     let is_fixed = |test, place| match body.origins(test, place)[..] {
         [value @ (made, Place::Register(_))] => {
-            made.is_none_or(|at| !serving.contains(&at)) && !body.places(value).any(is_lent)
+            made.is_none_or(|at| !rounds.contains(&at)) && !body.places(value).any(is_lent)
         }
         _ => false,
     };
@@ -177,7 +216,7 @@ fn is_renewed(body: &Body<'_>, serving: &BTreeSet<usize>, origin: usize, at: usi
         (step.action, step.pointer, step.symbol) == (Action::Compare, None, None)
             && step.reads.iter().all(|place| is_fixed(test, *place))
     };
-    serving.iter().any(|&branch| {
+    rounds.iter().any(|&branch| {
         let [one, other] = body.next[branch][..] else { return false };
         let decides = |(taken, left)| {
             !body.after(0, |from, to| (from, to) != (branch, taken)).contains(&origin)

@@ -1,9 +1,9 @@
 //! Finds the changed functions that a process has already run, and whose results are still in use.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use suture_delta::go::OldCode;
-use suture_delta::old_state::doubt_note;
+use suture_delta::old_state::{doubt_note, path_note};
 use suture_delta::report::AlreadyRun;
 use suture_flow::{Change, Effect, Keeper, Phases as _, Program as _, Root, Search, reach};
 
@@ -20,11 +20,28 @@ const PREPARERS: [(&str, &str, &str); 3] = [
     ("regexp.compile", "regexp", "runs when a pattern is compiled"),
 ];
 
+/// Results that last only as long as the frames of some functions.
+pub(crate) struct InLoops {
+    pub(crate) run: AlreadyRun,
+    pub(crate) functions: BTreeSet<Id>,
+    /// Whether one of their loops is known to wait for requests.
+    pub(crate) serves: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Found {
+    pub(super) lasting: Vec<AlreadyRun>,
+    pub(super) in_loops: Vec<InLoops>,
+    /// The path of each finding, and a doubt for each function whose results the search has not followed to their end.
+    pub(super) notes: Vec<String>,
+}
+
 pub(super) fn find(
     edits: &Edits<'_, '_>,
     old_code: &[(Id, OldCode)],
     overwritten: &[(Id, Id)],
-) -> Vec<AlreadyRun> {
+    has_base: bool,
+) -> Found {
     let old = &edits.sides[0];
     let counted: Vec<Id> =
         old_code.iter().filter(|(_, code)| code.closure_size > 0).map(|(id, _)| *id).collect();
@@ -35,27 +52,51 @@ pub(super) fn find(
         let why = format!("has used {} at startup", old.name(*variable));
         found.extend(old.sites(*variable).into_iter().find(is_early).map(|(function, _)| (function, why)));
     }
-    let others = found.into_iter().map(|(id, why)| AlreadyRun::new(old.name(id), why));
-    of_edits(edits, &counted).into_iter().chain(others).collect()
+    let mut all = of_edits(edits, &counted, has_base);
+    all.lasting.extend(found.into_iter().map(|(id, why)| AlreadyRun::new(old.name(id), why)));
+    all
 }
 
-/// A note for each other function whose results the search has not followed to their end.
-pub(super) fn doubts(edits: &Edits<'_, '_>, found: &[AlreadyRun]) -> Vec<String> {
-    let old = &edits.sides[0];
-    let all: BTreeMap<_, _> =
+/// The process shows the closures in `counted`. With a base patch, a loop may run in code that the old build lacks.
+pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id], has_base: bool) -> Found {
+    let (old, mut found) = (&edits.sides[0], Found::default());
+    for edit in &edits.all {
+        let (id, name) = (edit.ids[0], old.name(edit.ids[0]));
+        let (why, keepers) = why(edits, edit, counted).unzip();
+        let keepers = keepers.unwrap_or_default();
+        let path = keepers.first().and_then(|keeper| {
+            let functions = old.memo().paths.borrow().get(&(id, *keeper))?.clone();
+            let mut names: Vec<_> =
+                functions.into_iter().chain([keeper.id()]).map(|id| old.name(id)).collect();
+            names.dedup();
+            Some(names).filter(|names| names.len() > 1)
+        });
+        found.notes.extend(path.map(|names| path_note(&names)));
+        let others: Vec<_> =
+            old.memo().loops.borrow().iter().filter(|own| own.0 == id).map(|own| own.1).collect();
+        let carried = || format!("makes values that a loop of {} carries", old.name(others[0]));
+        let functions = keepers.iter().map(|keeper| keeper.id()).chain(others.iter().copied()).collect();
+        let ends =
+            !has_base && !keepers.is_empty() && keepers.iter().all(|own| matches!(own, Keeper::Loop(_)));
+        match why {
+            Some(why) if ends => {
+                found.in_loops.push(InLoops { run: AlreadyRun::new(name, why), functions, serves: true });
+            }
+            Some(why) => found.lasting.push(AlreadyRun::new(name, why)),
+            None if others.is_empty() => {}
+            None if has_base => found.notes.push(doubt_note(name, &carried())),
+            None => found.in_loops.push(InLoops {
+                run: AlreadyRun::new(name, carried()),
+                functions,
+                serves: false,
+            }),
+        }
+    }
+    let doubts: BTreeMap<_, _> =
         old.memo().doubts.take().into_iter().map(|(id, why)| (old.name(id), why)).collect();
-    let others = all.into_iter().filter(|(name, _)| found.iter().all(|run| run.function != *name));
-    others.map(|(name, why)| doubt_note(name, &why)).collect()
-}
-
-/// The process shows the closures in `counted`.
-pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id]) -> Vec<AlreadyRun> {
-    let name = |edit: &Edit<'_>| edits.sides[0].name(edit.ids[0]).to_owned();
-    edits
-        .all
-        .iter()
-        .filter_map(|edit| Some(AlreadyRun::new(name(edit), why(edits, edit, counted)?)))
-        .collect()
+    let open = doubts.into_iter().filter(|(name, _)| found.lasting.iter().all(|run| run.function != *name));
+    found.notes.extend(open.map(|(name, why)| doubt_note(name, &why)));
+    found
 }
 
 /// The removed functions that removed code has stored as values or in interfaces. A process can't count those.
@@ -79,7 +120,7 @@ fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id,
         });
         sites.flat_map(|site| Search::keepers_of_address(old, site)).find_map(|keeper| match keeper {
             Keeper::Variable(id) if is_gone(id) || repairs::changes(edits, old.name(id)) => None,
-            Keeper::Variable(id) | Keeper::Function(id) | Keeper::Pool(id) | Keeper::Callers(id) => Some(id),
+            keeper => Some(keeper.id()),
         })
     };
     let removed = old_code.iter().filter(|(id, code)| code.closure_size == 0 && is_removed(*id));
@@ -90,7 +131,8 @@ fn removed_values(edits: &Edits<'_, '_>, old_code: &[(Id, OldCode)]) -> Vec<(Id,
         .collect()
 }
 
-fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<String> {
+/// Why the results of a function stay in use, and the keepers in the old build if that is all.
+fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<(String, Vec<Keeper>)> {
     let ([old, new], [before, after]) = (&edits.sides, edit.ids);
     let runs = old.runs(before);
     let mut outputs = outdated(edits, edit, counted);
@@ -104,6 +146,7 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
         });
         if outputs.len() < len {
             old.memo().doubts.borrow_mut().remove(&before);
+            old.memo().loops.borrow_mut().retain(|own| own.0 != before);
             found = old.keepers(before, &outputs);
         }
     }
@@ -127,22 +170,23 @@ fn why<'d>(edits: &Edits<'_, 'd>, edit: &Edit<'d>, counted: &[Id]) -> Option<Str
     );
     if keepers.is_empty() && (is_kept || repairs::repeats(edits, before)) {
         let is_open = (is_kept || runs.only_once().is_some()) && repairs::is_partial(edits, edit);
-        return is_open.then(|| "has several new values, and the hooks set only some of them".to_owned());
+        return is_open
+            .then(|| ("has several new values, and the hooks set only some of them".to_owned(), Vec::new()));
     }
     // The process shows whether a goroutine is still in its loop.
     let is_loop = || old.is_thread(before) && !old.serving(before).is_empty();
-    Some(match (runs.only_once().filter(|_| !is_loop()), keepers.first()) {
+    let why = match (runs.only_once().filter(|_| !is_loop()), keepers.first()) {
         (Some(Root::Startup), _) => "runs only at startup".to_owned(),
         (Some(Root::Once(_)), _) => "runs only once, under a sync.Once".to_owned(),
         (_, Some((_, Keeper::Pool(_)))) => "makes values that a sync.Pool keeps".to_owned(),
-        (_, Some((side, Keeper::Variable(id) | Keeper::Function(id)))) => {
-            format!("makes values that {} keeps", side.name(*id))
-        }
         (_, Some((side, Keeper::Callers(id)))) => {
             format!("makes values that the callers of {} may keep", side.name(*id))
         }
+        (_, Some((side, keeper))) => format!("makes values that {} keeps", side.name(keeper.id())),
         (None, None) => prepares(old, before)?.to_owned(),
-    })
+    };
+    let is_all = keepers.iter().all(|(side, _)| std::ptr::eq(*side, old)) && prepares(old, before).is_none();
+    Some((why, keepers.into_iter().filter(|_| is_all).map(|(_, keeper)| keeper).collect()))
 }
 
 /// The outputs of the old function that the new one may not have made. The process shows the closures in `counted`.

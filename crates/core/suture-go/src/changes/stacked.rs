@@ -48,10 +48,9 @@ impl Changes<'_, '_> {
         edits.all.retain(|edit| in_base.contains(&edit.ids[0]));
         let counted: Vec<_> =
             running.iter().filter(|function| function.is_counted).map(|function| function.id).collect();
-        let already_run = old_state::of_edits(&edits, &counted);
-        let mut doubts = old_state::doubts(&edits, &already_run);
-        doubts.retain(|note| !self.notes.contains(note));
-        self.notes.extend(doubts);
+        let mut state = old_state::of_edits(&edits, &counted, true);
+        state.notes.retain(|note| !self.notes.contains(note));
+        self.notes.extend(state.notes);
 
         let [earlier, later] = mixed.awaited;
         let (mut awaited, mut in_old) = (Vec::new(), BTreeMap::<Id, Wait>::new());
@@ -67,7 +66,7 @@ impl Changes<'_, '_> {
                 all.entry(id).and_modify(|known| known.merge(&wait)).or_insert(wait);
             }
         }
-        self.add_already_run(already_run, options);
+        self.add_already_run(state.lasting, options);
         awaited
     }
 

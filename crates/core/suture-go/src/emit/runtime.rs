@@ -98,7 +98,7 @@ pub(super) fn describe(
 }
 
 /// Where the patcher finds the runtime's state.
-pub(super) fn of(old: &Program<'_, '_>, is_preemptible: bool) -> Result<GoRuntime, GoError> {
+pub(super) fn of(old: &Program<'_, '_>, is_preemptible: bool, has_loops: bool) -> Result<GoRuntime, GoError> {
     let at = |name, member| old.facts.offset(name, member);
     let scheduled = |member| Ok::<_, GoError>(at("g", "sched")? + at("gobuf", member)?);
     let text_end = crate::module::pointer(old.build, old.module.address + at("moduledata", "etext")?);
@@ -133,6 +133,7 @@ pub(super) fn of(old: &Program<'_, '_>, is_preemptible: bool) -> Result<GoRuntim
             system_call_sp: at("g", "syscallsp")?,
             system_call_pc: at("g", "syscallpc")?,
             preempted: at("g", "asyncSafePoint")?,
+            id: has_loops.then(|| at("g", "goid")).transpose()?,
         },
         thread: ThreadLayout {
             next: at("m", "alllink")?,

@@ -31,6 +31,8 @@ struct Goroutine {
     /// Its stack pointer and its next instruction, if it stands still.
     place: Option<(u64, u64)>,
     is_preempted: bool,
+    /// 0 if the layout lacks it.
+    id: u64,
 }
 
 impl Runtime<'_> {
@@ -48,7 +50,7 @@ impl Runtime<'_> {
     fn goroutine_len(&self) -> u64 {
         let own = self.layout.goroutine;
         let offsets = [own.status, own.sp, own.pc, own.system_call_sp, own.system_call_pc, own.preempted];
-        offsets.into_iter().fold(8, u64::max) + 8
+        offsets.into_iter().chain(own.id).fold(8, u64::max) + 8
     }
 
     fn goroutine(&self, address: u64) -> Result<Option<Goroutine>, MemoryError> {
@@ -79,7 +81,13 @@ impl Runtime<'_> {
             places.map(|(sp, pc)| (word(sp), word(pc))).into_iter().find(|(sp, _)| stack.contains(*sp));
         let place = place.filter(|_| ![RUNNING, MOVING].contains(&status));
         let is_preempted = bytes[layout.preempted as usize] != 0;
-        (!UNUSED.contains(&status)).then_some(Goroutine { status, stack, place, is_preempted })
+        (!UNUSED.contains(&status)).then_some(Goroutine {
+            status,
+            stack,
+            place,
+            is_preempted,
+            id: layout.id.map_or(0, word),
+        })
     }
 }
 
@@ -153,6 +161,8 @@ pub struct Found {
     pub functions: BTreeSet<usize>,
     /// Whether it moved while it was read. Words of frames that have ended then count too.
     pub is_doubtful: bool,
+    /// The id of its goroutine, or 0 if the patch doesn't say where that is.
+    pub id: u64,
 }
 
 impl<'r> OldFrames<'r> {
@@ -182,12 +192,12 @@ impl<'r> OldFrames<'r> {
         let candidates = self.functions(stack.iter().copied().chain([pc]));
         let is_still = self.runtime.goroutine(address)? == Some(own);
         if candidates.is_empty() {
-            return Ok(Found { functions: candidates, is_doubtful: !is_still });
+            return Ok(Found { functions: candidates, is_doubtful: !is_still, id: own.id });
         }
         let tables = Runtime { memory: &self.tables, ..self.runtime };
         Ok(match own.place.filter(|_| is_still).and_then(|_| tables.frames(pc, &stack)) {
-            Some(frames) => Found { functions: self.functions(frames), is_doubtful: false },
-            None => Found { functions: candidates, is_doubtful: true },
+            Some(frames) => Found { functions: self.functions(frames), is_doubtful: false, id: own.id },
+            None => Found { functions: candidates, is_doubtful: true, id: own.id },
         })
     }
 }

@@ -173,7 +173,7 @@ fn stored_evidence_names_the_probed_vulnerability_whether_it_is_signed_or_not() 
     let envelopes: Vec<_> = lines.lines().map(|line| Envelope::parse(1, line.as_bytes()).unwrap()).collect();
     let (bundle, now) = (Digest::of(&stored("team/crate.bundle")), "2026-12-31T00:00:00Z".parse().unwrap());
     let signed = suture_trust::verify(&root, bundle, &envelopes, now).probed();
-    assert!(signed.covers(signed.0.keys(), "CVE-2099-0001"));
+    assert!(signed.covers(signed.ids.keys(), "CVE-2099-0001"));
     assert_eq!(signed, serde_json::from_slice(&stored("fix/crate.bundle.verified.json")).unwrap());
 }
 

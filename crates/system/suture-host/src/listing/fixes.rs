@@ -58,10 +58,21 @@ pub fn probe_file(bundle: &Path) -> PathBuf {
     statement_file::with_suffix(bundle, ".verified.json")
 }
 
+/// Where it keeps the doubt of a rehearsal.
+pub fn doubt_file(bundle: &Path) -> PathBuf {
+    statement_file::with_suffix(bundle, ".doubt.txt")
+}
+
 /// Evidence that can't be read or trusted doesn't count.
 fn probed(file: &Path, digest: Digest) -> Option<Probed> {
     let Some(trust) = trust_dir::find(None) else {
-        return serde_json::from_slice(&files::read(&probe_file(file), "the evidence").ok()?).ok();
+        let ids = files::read(&probe_file(file), "the evidence")
+            .ok()
+            .and_then(|json| serde_json::from_slice(&json).ok());
+        return Some(Probed {
+            ids: ids.unwrap_or_default(),
+            doubt: files::read_text(&doubt_file(file), "the evidence").ok(),
+        });
     };
     let root = statement_file::read_root(&trust).ok()?;
     let lines = StatementFile::of(file, None).read_for(&root).ok()?;
@@ -139,13 +150,14 @@ impl Fix {
         let signed: BTreeSet<_> =
             patch.vulnerabilities.iter().chain(live.map(|(id, _)| id)).cloned().collect();
         let vulnerabilities = if signed.is_empty() { of_case.chain(of_name).collect() } else { signed };
+        let probed = probed(file, patch.digest).unwrap_or_default();
         Ok(Self {
             deltas: deltas.collect(),
             vulnerabilities,
             record,
-            doubt: patch.doubt(),
+            doubt: probed.doubt.clone().or_else(|| patch.doubt()),
             is_partial: patch.facts().any(|facts| crate::comparison::is_partial(&facts.notes)),
-            probed: probed(file, patch.digest).unwrap_or_default(),
+            probed,
         })
     }
 

@@ -53,6 +53,7 @@ pub(crate) fn run(args: &FixArgs, console: &Console) -> Result<Exit, Failure> {
         probation: args.probation,
         members: args.members,
         again: args.again,
+        rehearses: !args.no_rehearsal,
         restarts: args.restart || args.restart_with.is_some(),
     };
     let mut survey = working(console, |progress| request.survey(progress))?;

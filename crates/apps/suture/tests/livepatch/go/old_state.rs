@@ -78,6 +78,12 @@ fn results_that_live_on(version: &str) {
         "main.setUp.func1 makes values that main.standard keeps",
     ];
     assert_eq!(listed(&built, "already_run", &["function", "why"]), expected, "{version}");
+    let inspected = pair.suture().arg("inspect").arg(pair.directory().join("own.delta")).output().unwrap();
+    let shown = String::from_utf8_lossy(&inspected.stdout);
+    assert!(
+        shown.contains("path: main.accept → main.answer → main.(*server).add → main.answer → main.shared"),
+        "{shown}"
+    );
     let waived = pair.try_diff(&["--data=main.setUp.func1=keep"]);
     assert_eq!(listed(&waived, "already_run", &["function", "why"]), expected[..expected.len() - 1]);
     let mut target = pair.start();

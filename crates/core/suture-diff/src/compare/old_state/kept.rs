@@ -332,6 +332,13 @@ impl<'a, 'd> Search<'a, 'd> {
         if values.stores.iter().any(|store| after[store.site] && is_cut(&store.value)) {
             self.give_up("mix with too many others to follow", function);
         }
+        let mut left = values.stores.iter().flat_map(|store| &store.value).chain(&values.returned);
+        if product == Product::Object
+            && is_it(&Source::Result(origin))
+            && left.any(|own| *own == Source::InResult(origin))
+        {
+            self.give_up("are copied out of their object", function);
+        }
         let is_returned = values.returned.iter().any(is_it) && program.has_result(function);
         if is_returned {
             return self.of_exit(function, Exit::Result, product, depth);

@@ -183,9 +183,15 @@ impl<'a> Vulnerability<'a> {
         let is_on = |remedy: &&Remedy<'_>| {
             group.fixes.get(remedy.digest).is_some_and(|finding| finding.state == Protection::Patched)
         };
-        let fix = self.remedies.iter().rfind(is_on).and_then(|remedy| fleet.fixes.get(remedy.digest));
-        fix.map_or((false, false), |fix| {
-            (fix.unconfirmed.iter().any(|id| fleet.scans.id_of(id) == self.id), fix.has_unknown_state)
+        let Some(digest) = self.remedies.iter().rfind(is_on).map(|remedy| remedy.digest) else {
+            return (false, false);
+        };
+        let has_doubt = fleet.fixes.probed(digest).is_some_and(|probed| probed.doubt.is_some());
+        fleet.fixes.get(digest).map_or((false, false), |fix| {
+            (
+                fix.unconfirmed.iter().any(|id| fleet.scans.id_of(id) == self.id),
+                fix.has_unknown_state || has_doubt,
+            )
         })
     }
 

@@ -30,7 +30,7 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
         Err(_) => vec![UNKNOWN],
     };
     let lasting = image.record.already_run.iter().filter(|code| code.loops.is_empty());
-    let in_loops = image.record.loops.iter().flat_map(|loops| target.kept_in_loops(loops));
+    let in_loops = target.kept_in_loops(&image.record);
     let already_run = lasting.chain(in_loops).cloned().chain(target.results_of_former_patches(&image.record));
     found.extend(already_run.filter(|_| image.head.switch).map(|code| OldCode {
         function: Some(code.function),
