@@ -76,8 +76,8 @@ try-deploy: setup package ## runs the tarball on Debian 11 and 13, and builds an
 properties: ## the property tests of policy, agent and cases with 2,000 cases each (some minutes)
 	PROPTEST_CASES=2000 $(CARGO) test --release --package suture-policy --package suture-agent --package suture-case
 
-differential: setup ## compares generated services in C, Go and Java, once patched, with their fixed builds, with three seeds for each shape of fix; SEEDS=0..1000 takes hours
-	DIFFERENTIAL_SEEDS=$(or $(SEEDS),3) $(CARGO) test --profile $(PROFILE) --workspace --test livepatch differential -- --show-output
+differential: setup ## compares generated services in C, Go and Java, once patched, with their fixed builds, with 37 fixed shapes and 100 composed ones; SEEDS=37..1037 takes hours
+	DIFFERENTIAL_SEEDS=$(or $(SEEDS),0..137) $(CARGO) test --profile $(PROFILE) --workspace --test livepatch differential -- --show-output
 
 histories: setup ## backports the fixes of 1,000 generated upstream histories in Go, and compares the daemon with real builds; SEED=7 COUNT=1 repeats one
 	@scripts/check-histories $$(scripts/build suture)/suture

@@ -1,20 +1,19 @@
 //! Patches generated services that have served requests, and compares them with their fixed builds.
 //!
 //! The rule: a patched process answers as the fixed build does. Otherwise Suture refuses, or reports the
-//! process as not protected, and no answer is worse than before.
+//! process as not protected or its old state as unknown, and no answer is worse than before.
 //!
-//! `DIFFERENTIAL_SEEDS` selects the services: a range such as `0..1000`, or a number of seeds for each shape.
+//! `DIFFERENTIAL_SEEDS` selects the services by a range, such as `37..1037`. The first 37 have fixed shapes.
 //! `DIFFERENTIAL_SUTURE` selects another program to test.
 
 mod c;
 mod go;
 mod jvm;
+mod parts;
 mod service;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::iter::StepBy;
-use std::ops::Range;
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
@@ -25,6 +24,10 @@ enum Outcome {
     Protected,
     NotProtected,
     Refused,
+    /// Old state changes an answer, and Suture has stated a doubt.
+    Unknown,
+    /// It has stated none.
+    Missed,
 }
 
 /// A service whose crash is an answer like any other.
@@ -58,18 +61,21 @@ impl Drop for Process {
     }
 }
 
-fn suture(directory: &Path, arguments: &[&str]) -> Option<i32> {
+/// The exit code, and whether the answer has a doubt about old state.
+fn suture(directory: &Path, arguments: &[&str]) -> (Option<i32>, bool) {
     let program =
         std::env::var_os("DIFFERENTIAL_SUTURE").unwrap_or_else(|| env!("CARGO_BIN_EXE_suture").into());
     let mut command = Command::new(program);
     command.current_dir(directory).env("SUTURE_STATE_DIR", directory.join("state"));
-    command.args(arguments).output().unwrap().status.code()
+    let output = command.arg("--json").args(arguments).output().unwrap();
+    let answer: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+    (output.status.code(), answer["results"][0]["old_state"] == "unknown")
 }
 
 /// The outcome of one fix, or how it breaks the rule.
 fn trial(language: &dyn Language, service: &Service, directory: &Path) -> Result<Outcome, String> {
     let probes = service.probes();
-    match suture(directory, &[language.prepare(service, directory), vec!["-o", "fix.delta"]].concat()) {
+    match suture(directory, &[language.prepare(service, directory), vec!["-o", "fix.delta"]].concat()).0 {
         Some(0) => {}
         Some(3) => return Ok(Outcome::Refused),
         exit => return Err(format!("the comparison exits with {exit:?}")),
@@ -81,17 +87,27 @@ fn trial(language: &dyn Language, service: &Service, directory: &Path) -> Result
         (process, answers)
     };
     let [(mut process, before), (_, fixed)] = BUILDS.map(warm);
-    assert_ne!(before, fixed, "the probes don't show the fix of {service:?}");
+    assert!(
+        before != fixed && !before.concat().contains("crashed"),
+        "the probes don't show the fix of {service:?}"
+    );
     let pid = process.0.id().to_string();
     // Its loop never ends, so a wait for it can only time out.
-    let deadline = if service.fixed().shape == Shape::MovedCheck { "3s" } else { "60s" };
-    let operate = |verb| suture(directory, &[verb, "fix.delta", "--pid", &pid, "--deadline", deadline]);
-    let (exit, patched) = (operate("apply"), process.answers(&probes));
+    let deadline = match service.fixed().shape {
+        Shape::MovedCheck => "3s",
+        Shape::Composed(parts) if parts.has_worker() => "1s",
+        _ => "60s",
+    };
+    let operate =
+        |verb, deadline| suture(directory, &[verb, "fix.delta", "--pid", &pid, "--deadline", deadline]);
+    let ((exit, has_doubt), patched) = (operate("apply", deadline), process.answers(&probes));
     let is_no_worse = |answers: &[String]| {
         (0..probes.len()).all(|at| answers[at] == before[at] || answers[at] == fixed[at])
     };
     let outcome = match exit {
         Some(0) if patched == fixed => Outcome::Protected,
+        Some(0) if is_no_worse(&patched) && has_doubt => Outcome::Unknown,
+        Some(0) if is_no_worse(&patched) => Outcome::Missed,
         Some(6) if is_no_worse(&patched) => Outcome::NotProtected,
         Some(4) if patched == before => Outcome::Refused,
         _ => {
@@ -102,22 +118,19 @@ fn trial(language: &dyn Language, service: &Service, directory: &Path) -> Result
             ));
         }
     };
-    match (operate("revert"), process.answers(&probes)) {
+    match (operate("revert", "60s").0, process.answers(&probes)) {
         (Some(0), reverted) if is_no_worse(&reverted) => Ok(outcome),
         (exit, reverted) => Err(format!("revert exits with {exit:?}, and it answers {}", reverted.concat())),
     }
 }
 
-/// By default, every `stride`th shape is tried once.
-fn seeds(stride: usize) -> StepBy<Range<u64>> {
+/// By default, every `stride`th shape is tried, and as many composed services.
+fn seeds(stride: usize) -> impl Iterator<Item = u64> {
     let Ok(text) = std::env::var("DIFFERENTIAL_SEEDS") else {
-        return (stride as u64 - 1..SHAPES.len() as u64).step_by(stride);
+        return (stride as u64 - 1..2 * SHAPES.len() as u64).step_by(stride);
     };
     let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    let range = range.or_else(|| Some(0..text.parse::<u64>().ok()? * SHAPES.len() as u64));
-    range
-        .expect("DIFFERENTIAL_SEEDS is a range such as 0..1000, or a number of seeds for each shape")
-        .step_by(1)
+    range.expect("DIFFERENTIAL_SEEDS is a range such as 37..1037").step_by(1)
 }
 
 fn check(language: &dyn Language, stride: usize) {
@@ -128,6 +141,12 @@ fn check(language: &dyn Language, stride: usize) {
         let needs_hook = matches!(shape, Shape::StartupWithHook | Shape::NewVariableWithHook);
         let must_go_live = shape.must_go_live() && (language.has_hooks() || !needs_hook);
         let fault = match trial(language, &service, directory.path()) {
+            Ok(Outcome::Missed) if !matches!(shape, Shape::Composed(parts) if !parts.is_in_model()) => {
+                "old state changes an answer, and none was found".to_owned()
+            }
+            Ok(Outcome::Unknown) if !matches!(shape, Shape::Composed(_)) => {
+                "its old state was not found".to_owned()
+            }
             Ok(outcome) if outcome == Outcome::Protected || !must_go_live => {
                 *counts.entry(outcome).or_default() += 1;
                 continue;

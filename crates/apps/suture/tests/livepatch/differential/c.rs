@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use super::service::{BUILDS, DIFF, Gate, Language, Service, Shape, Storage};
+use super::parts::Grammar;
+use super::service::{BUILDS, DIFF, Gate, Language, Service, Shape, Storage, split};
 use crate::support::{FLAGS, compilation, run};
 
 pub(super) struct C;
@@ -15,7 +16,37 @@ const COMPILERS: [&str; 6] = [
     "clang -O2",
     "clang -O0",
 ];
-const HEAD: &str = "#include <pthread.h>\n#include <stdio.h>\n#include <stdlib.h>\n#define APART __attribute__((weak, noinline))\nlong served;\n";
+const HEAD: &str = "#include <pthread.h>\n#include <stdio.h>\n#include <stdlib.h>\n#define APART __attribute__((weak, noinline))\nlong served, zero;\n";
+
+const GRAMMAR: Grammar = Grammar {
+    function: "HELPER long NAME(long n) { BODY }\n",
+    reaches: [
+        ["", "return INNER(n);"],
+        ["", "return INNER(n) + zero;"],
+        ["long (*OWN@)(long) = INNER;", "return OWN@(n);"],
+        ["HELPER void OWN@(long n, long *out) { *out = INNER(n); }", "long out; OWN@(n, &out); return out;"],
+        [
+            "HELPER long *OWN@(long n) { long *made = malloc(16); made[1] = INNER(n); return made; }",
+            "long *made = OWN@(n); n = made[1]; free(made); return n;",
+        ],
+        ["struct { long id, (*get)(long); } OWNs@[] = { { 1, INNER } }, *OWN@ = OWNs@;", "return OWN@->get(n);"],
+    ],
+    waits: &[
+        ["\n#include <semaphore.h>\nsem_t asked@;", "sem_wait(&asked@);", "sem_post(&asked@);"],
+        ["\n#include <unistd.h>\n_Atomic int turn@;", "while (!turn@) usleep(100); turn@ = 0;", "turn@ = 1;"],
+        ["_Atomic int turn@;", "while (!turn@) sched_yield(); turn@ = 0;", "turn@ = 1;"],
+        ["pthread_mutex_t gate@ = { { 1 } };", "pthread_mutex_lock(&gate@);", "pthread_mutex_unlock(&gate@);"],
+        [
+            "\n#include <unistd.h>\nint turn@;",
+            "while (!__atomic_exchange_n(&turn@, 0, 5)) syscall(202, &turn@, 0, 0, 0);",
+            "__atomic_store_n(&turn@, 1, 5); syscall(202, &turn@, 1, 1);",
+        ],
+    ],
+    worker: "_Atomic long size@, told@;
+        void *work@(void *none) { for (long rights = 0; ; ) { WAIT long n = size@; if (n < 0) return none; if (!n) rights = VALUE; told@ = 1 + (n <= rights); } }
+        APART long ask@(long n) { size@ = n; told@ = 0; POST while (!told@) sched_yield(); return told@ - 1; }
+        §§ pthread_t thread; pthread_create(&thread, 0, work@, 0); ask@(0); § return ask@(n);",
+};
 
 impl Language for C {
     fn prepare(&self, service: &Service, directory: &Path) -> Vec<&str> {
@@ -38,7 +69,10 @@ impl Language for C {
 }
 
 fn source(gate: &Gate) -> String {
-    let [declarations, start, open, admits] = template(gate.shape);
+    let [declarations, start, open, admits] = match gate.shape {
+        Shape::Composed(parts) => split(&parts.template(&GRAMMAR)),
+        shape => template(shape).map(str::to_owned),
+    };
     let (variable, allocate, kept) = match gate.storage {
         Storage::Scalar => ("long kept@;", "", "kept@"),
         Storage::Member => ("struct { long id, limit; } kept@;", "", "kept@.limit"),
@@ -70,6 +104,7 @@ fn template(shape: Shape) -> [&'static str; 4] {
     const LOGIN: &str = "user@ = calloc(1, sizeof *user@); login@(user@, LAX);";
     const ASK_RIGHT: &str = "return n <= STRICT || n <= user@->granted;";
     match shape {
+        Shape::Composed(_) => unreachable!("it has no fixed text"),
         Shape::RequestLimit => ["", "", "", "return n <= LIMIT;"],
         Shape::RequestObject => [
             OBJECT,

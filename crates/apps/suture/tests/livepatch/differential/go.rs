@@ -4,16 +4,17 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use super::service::{Gate, Language, Service, Shape, Storage};
+use super::parts::Grammar;
+use super::service::{Gate, Language, Service, Shape, Storage, split};
 use crate::support::{root, run};
 
 pub(super) struct Go;
 
 const COMMANDS: [&str; 3] =
     ["go build -trimpath", "go build -trimpath -ldflags=-s", "go build -trimpath -gcflags=-l"];
-const HEAD: &str = r#"import ("sync"; "syscall")
-var served int
-var _ sync.Once
+const HEAD: &str = r#"import ("runtime"; "sync"; "sync/atomic"; "syscall")
+var served, zero int
+var _, _, _ = sync.NewCond, runtime.Gosched, atomic.SwapInt32
 func number() (n int) {
     var digit [1]byte
     for { if count, _ := syscall.Read(0, digit[:]); count == 0 { syscall.Exit(0) }; if digit[0] < '0' { return }; n = 10*n + int(digit[0]-'0') }
@@ -21,6 +22,35 @@ func number() (n int) {
 "#;
 const OBJECT: &str = "type object@ struct { id, limit int }; var session@ *object@
     HELPER make@() *object@ { return &object@{served, LIMIT} }";
+
+const GRAMMAR: Grammar = Grammar {
+    function: "HELPER NAME(n int) int { BODY }\n",
+    reaches: [
+        ["", "return INNER(n)"],
+        ["", "return INNER(n) + zero"],
+        ["var OWN@ = INNER\n", "return OWN@(n)"],
+        ["HELPER OWN@(n int, out *int) { *out = INNER(n) }\n", "var out int; OWN@(n, &out); return out"],
+        ["type OWNs@ struct { id, limit int } HELPER OWN@(n int) *OWNs@ { return &OWNs@{1, INNER(n)} }\n", "return OWN@(n).limit"],
+        [
+            "type OWNs@ struct{}; var OWN@ interface{ get(int) int } = &OWNs@{} HELPER (*OWNs@) get(n int) int { return INNER(n) }\n",
+            "return OWN@.get(n)",
+        ],
+    ],
+    waits: &[
+        ["var asked@ = make(chan bool);", "<-asked@", "asked@ <- true"],
+        ["var asked@, never@ = make(chan bool), make(chan bool);", "select { case <-asked@: case <-never@: }", "asked@ <- true"],
+        ["var turn@ int32;", "for atomic.SwapInt32(&turn@, 0) == 0 { runtime.Gosched() }", "atomic.StoreInt32(&turn@, 1)"],
+        ["var gate@ sync.Mutex; var _ = gate@.TryLock();", "gate@.Lock()", "gate@.Unlock()"],
+        [
+            "var turn@ int32;",
+            "for atomic.SwapInt32(&turn@, 0) == 0 { syscall.Nanosleep(&syscall.Timespec{0, 100000}, nil) }",
+            "atomic.StoreInt32(&turn@, 1)",
+        ],
+    ],
+    worker: "var size@ int; var told@ = make(chan bool)
+        APART work@() { for rights := 0; ; { WAIT; if size@ < 0 { return }; if size@ == 0 { rights = VALUE }; told@ <- size@ <= rights } }
+        APART ask@(n int) bool { size@ = n; POST; return <-told@ } §§ go work@(); ask@(0) § return ask@(n)",
+};
 
 impl Language for Go {
     fn prepare(&self, service: &Service, directory: &Path) -> Vec<&str> {
@@ -47,7 +77,10 @@ impl Language for Go {
 }
 
 fn source(gate: &Gate) -> String {
-    let [declarations, start, open, admits] = super::service::parts(template(gate.shape));
+    let [declarations, start, open, admits] = match gate.shape {
+        Shape::Composed(parts) => split(&parts.template(&GRAMMAR)),
+        shape => split(template(shape)),
+    };
     let (variable, allocate, kept) = match gate.storage {
         Storage::Scalar => ("int", "", "kept@"),
         Storage::Member => ("struct { id, limit int }", "", "kept@.limit"),
@@ -71,6 +104,7 @@ fn source(gate: &Gate) -> String {
 #[expect(clippy::too_many_lines, reason = "it is a table")]
 fn template(shape: Shape) -> &'static str {
     match shape {
+        Shape::Composed(_) => unreachable!("it has no fixed text"),
         Shape::RequestLimit => "§§§ return n <= LIMIT",
         Shape::RequestObject => "OBJECT §§§ return n <= make@().limit",
         Shape::SharedParser => {

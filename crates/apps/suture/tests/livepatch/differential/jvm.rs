@@ -6,7 +6,8 @@ use std::path::Path;
 use std::process::Command;
 
 use super::Process;
-use super::service::{DIFF, Gate, Language, Service, Shape, Storage};
+use super::parts::Grammar;
+use super::service::{DIFF, Gate, Language, Service, Shape, Storage, split};
 use crate::support::{root, run};
 
 pub(super) struct Java {
@@ -18,6 +19,41 @@ const QUICK: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 const PACK: &str = "zip -qj service.old old/*.class; zip -qj service.new new/*.class";
 const HEAD: &str = "import java.util.*; import java.util.concurrent.*; import java.util.function.*;\n";
 const OBJECT: &str = "static class Made { int limit = LIMIT; } static Made session;";
+
+const GRAMMAR: Grammar = Grammar {
+    function: "HELPER int NAME(int n) { BODY }\n",
+    reaches: [
+        ["", "return INNER(n);"],
+        ["", "return INNER(n) + zero;"],
+        ["static IntUnaryOperator OWN = Gate@::INNER;", "return OWN.applyAsInt(n);"],
+        ["HELPER void OWN(int n, int[] out) { out[0] = INNER(n); }", "int[] out = { 0 }; OWN(n, out); return out[0];"],
+        ["static class OWNs { int limit; OWNs(int n) { limit = INNER(n); } }", "return new OWNs(n).limit;"],
+        [
+            "interface OWNi { int get(int n); } static class OWNs implements OWNi { public int get(int n) { return INNER(n); } }
+            static OWNi OWN = new OWNs();",
+            "return OWN.get(n);",
+        ],
+    ],
+    waits: &[
+        ["static Semaphore asked = new Semaphore(0);", "asked.acquireUninterruptibly();", "asked.release();"],
+        ["static volatile boolean turn;", "while (!turn) Thread.yield(); turn = false;", "turn = true;"],
+        ["static Phaser both = new Phaser(2);", "both.arriveAndAwaitAdvance();", "both.arriveAndAwaitAdvance();"],
+        [
+            "static volatile CompletableFuture<Object> next = new CompletableFuture<>();",
+            "next.join(); next = new CompletableFuture<>();",
+            "next.complete(null);",
+        ],
+        [
+            "static volatile boolean turn;",
+            "while (!turn) java.util.concurrent.locks.LockSupport.parkNanos(100000); turn = false;",
+            "turn = true;",
+        ],
+    ],
+    worker: "static volatile int size, told;
+        static void work() { for (int rights = 0; ; ) { WAIT if (size < 0) return; if (size == 0) rights = VALUE; told = size <= rights ? 2 : 1; } }
+        static boolean ask(int n) { size = n; told = 0; POST while (told == 0) Thread.yield(); return told == 2; }
+        §§ new Thread(Gate@::work).start(); ask(0); § return ask(n);",
+};
 
 impl Java {
     pub(super) fn new() -> Self {
@@ -63,7 +99,10 @@ impl Language for Java {
 }
 
 fn source(gate: &Gate) -> String {
-    let [declarations, start, open, admits] = super::service::parts(template(gate.shape));
+    let [declarations, start, open, admits] = match gate.shape {
+        Shape::Composed(parts) => split(&parts.template(&GRAMMAR)),
+        shape => split(template(shape)),
+    };
     let (variable, kept) = match gate.storage {
         Storage::Scalar => ("int kept", "kept"),
         Storage::Member => {
@@ -72,7 +111,7 @@ fn source(gate: &Gate) -> String {
         Storage::Heap => ("int[] kept = new int[2]", "kept[1]"),
     };
     let code = format!(
-        "static {variable}; {declarations}\nstatic void start() {{ {start} }}\nstatic void open() {{ {open} }}\n\
+        "static int zero; static {variable}; {declarations}\nstatic void start() {{ {start} }}\nstatic void open() {{ {open} }}\n\
          static boolean admits(int n) throws Exception {{ {admits} }}"
     );
     let helper = if gate.inlines { "private static" } else { "static" };
@@ -86,6 +125,7 @@ fn source(gate: &Gate) -> String {
 #[expect(clippy::too_many_lines, reason = "it is a table")]
 fn template(shape: Shape) -> &'static str {
     match shape {
+        Shape::Composed(_) => unreachable!("it has no fixed text"),
         Shape::RequestLimit => "§§§ return n <= LIMIT;",
         Shape::RequestObject => "OBJECT §§§ return n <= new Made().limit;",
         Shape::SharedParser => {

@@ -9,6 +9,8 @@ use std::process::Command;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt as _, SeedableRng as _};
 
+use super::parts::Parts;
+
 pub(super) const BUILDS: [&str; 2] = ["service.old", "service.new"];
 pub(super) const DIFF: [&str; 5] = ["diff", "--old", BUILDS[0], "--new", BUILDS[1]];
 
@@ -28,13 +30,13 @@ macro_rules! shapes {
     ($($(#[$text:meta])* $name:ident $is_ordinary:literal,)*) => {
         /// Where a gate has its limit, and how a fix changes it.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub(super) enum Shape { $($(#[$text])* $name,)* }
+        pub(super) enum Shape { $($(#[$text])* $name,)* Composed(Parts) }
 
         pub(super) const SHAPES: &[Shape] = &[$(Shape::$name,)*];
 
         impl Shape {
             pub(super) fn must_go_live(self) -> bool {
-                match self { $(Self::$name => $is_ordinary,)* }
+                match self { $(Self::$name => $is_ordinary,)* Self::Composed(parts) => parts.is_ordinary() }
             }
         }
     };
@@ -143,16 +145,16 @@ pub(super) struct Service {
 }
 
 impl Service {
-    /// Consecutive seeds go through all shapes.
+    /// The first seeds go through the shapes, and all others are composed.
     pub(super) fn generate(seed: u64) -> Self {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
         let (count, variant) = (random.random_range(1..4), random.random_range(0..60));
         let gate = |number| Gate {
-            shape: SHAPES[if number == 0 {
-                seed as usize % SHAPES.len()
-            } else {
-                random.random_range(0..SHAPES.len())
-            }],
+            shape: match SHAPES.get(seed as usize) {
+                Some(shape) if number == 0 => *shape,
+                None if number == 0 => Shape::Composed(Parts::choose(&mut random)),
+                _ => SHAPES[random.random_range(0..SHAPES.len())],
+            },
             storage: [Storage::Scalar, Storage::Member, Storage::Heap][random.random_range(0..3)],
             depth: [0, 1, 2, 3, 8][random.random_range(0..5)],
             inlines: random.random(),
@@ -193,6 +195,6 @@ impl Service {
 }
 
 /// Splits a template at its three `§`.
-pub(super) fn parts(template: &str) -> [&str; 4] {
-    template.split('§').collect::<Vec<_>>().try_into().unwrap()
+pub(super) fn split(template: &str) -> [String; 4] {
+    template.split('§').map(str::to_owned).collect::<Vec<_>>().try_into().unwrap()
 }
