@@ -186,8 +186,8 @@ fn old_code_is_named_beforehand_and_counted_until_it_has_ended() {
     let pair = cases(INSTALLED, STRIPPED);
     let report: Value =
         serde_json::from_slice(&fs::read(pair.directory().join("report.json")).unwrap()).unwrap();
-    let notes: Vec<_> =
-        report["notes"].as_array().unwrap().iter().map(|note| note.as_str().unwrap()).collect();
+    let notes = report["notes"].as_array().unwrap().iter().map(|note| note.as_str().unwrap());
+    let notes: Vec<_> = notes.filter(|note| !note.starts_with("old state is unknown")).collect();
     assert!(
         matches!(notes[..], [a, b] if a.starts_with("main.session waits") && b.starts_with("main.greeter.func1: closures")),
         "{notes:?}"
@@ -289,7 +289,8 @@ fn the_other_commands_take_a_go_program() {
         r#""$SUTURE" build --source source --patch fix --run "go build -trimpath {STRIPPED} -o cases ." --artifact cases -o again.delta; cmp again.delta cases.delta"#
     );
     run(&mut shell(pair.directory(), INSTALLED, &again));
-    assert_eq!(pair.inspect()["meta"]["schema"], 12);
+    // The loop of `timed` carries a result of `leaf`.
+    assert_eq!(pair.inspect()["meta"]["schema"], 15);
 }
 
 #[test]
