@@ -147,10 +147,12 @@ pub(crate) fn on_this_machine(
         let attempt = || once(work.path(), &file, &fixed, sources, progress);
         let trial =
             running_copy::prepare(work.path(), own).and_then(|settings| write(&file, 0o644, settings));
-        // Nobody has made this copy dependable, so only a failure that repeats counts.
-        let trial = trial
-            .and_then(|()| attempt())
-            .and_then(|first| if first.summary.passed { Ok(first) } else { attempt() });
+        // Nobody has made this copy dependable, so a second attempt that passes outweighs a failure.
+        let trial = trial.and_then(|()| attempt()).and_then(|first| {
+            let Some(why) = first.summary.failure() else { return Ok(first) };
+            progress.note(&format!("trying once more, because {why}"));
+            attempt().or_else(|failure| if failure.code == INTERRUPTED { Err(failure) } else { Ok(first) })
+        });
         let trial = trial
             .map_err(|failure| failure.help(format!("write {}", sources.place(&own_file(update)).display())));
         if let Some(summary) = judged(trial.map(Some), format!("no rehearsal with {}", own.service.name))? {

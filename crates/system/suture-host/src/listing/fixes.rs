@@ -63,16 +63,21 @@ pub fn doubt_file(bundle: &Path) -> PathBuf {
     statement_file::with_suffix(bundle, ".doubt.txt")
 }
 
+/// A doubt stays one if its text can't be read.
+fn kept_doubt(file: &Path) -> Option<String> {
+    match std::fs::read_to_string(file) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
+        text => Some(text.unwrap_or_else(|error| format!("{} can't be read: {error}", file.display()))),
+    }
+}
+
 /// Evidence that can't be read or trusted doesn't count.
 fn probed(file: &Path, digest: Digest) -> Option<Probed> {
     let Some(trust) = trust_dir::find(None) else {
         let ids = files::read(&probe_file(file), "the evidence")
             .ok()
             .and_then(|json| serde_json::from_slice(&json).ok());
-        return Some(Probed {
-            ids: ids.unwrap_or_default(),
-            doubt: files::read_text(&doubt_file(file), "the evidence").ok(),
-        });
+        return Some(Probed { ids: ids.unwrap_or_default(), doubt: kept_doubt(&doubt_file(file)) });
     };
     let root = statement_file::read_root(&trust).ok()?;
     let lines = StatementFile::of(file, None).read_for(&root).ok()?;
@@ -220,5 +225,17 @@ impl Fix {
             process.builds.iter().all(|loaded| loaded.build_id != *build)
                 || process.patches.iter().any(|patch| patch.id == *id && counts(patch))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_unreadable_doubt_stays_one() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("fix.doubt.txt");
+        assert_eq!(super::kept_doubt(&file), None);
+        std::fs::write(&file, [0xff]).unwrap();
+        assert!(super::kept_doubt(&file).unwrap().contains("fix.doubt.txt can't be read"));
     }
 }

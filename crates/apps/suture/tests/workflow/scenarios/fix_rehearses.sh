@@ -63,6 +63,7 @@ start /opt/bin/goserver "/opt/the daemon's settings" /opt/data
 
 advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
 exits 3 suture fix goserver --yes --probation 1s
+prints 'trying once more'
 prints 'of its rehearsal'
 answers vulnerable
 
