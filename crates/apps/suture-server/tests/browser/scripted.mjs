@@ -183,8 +183,12 @@ function cluster(workloads, replicas) {
 /** Serves the page's files and the views. While `failure` holds a status, the API answers with it. */
 async function serve(t) {
   const server = { views: views(), acts: [], failure: null, stream: null };
-  server.send = (event, data) =>
+  // The page reconnects at each link, so a view may be sent to a stream that it has left.
+  const current = { ...server.views };
+  server.send = (event, data) => {
+    current[event] = data;
     server.stream.write(`:\n\nevent: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
+  };
   const http = createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url, server.url);
     if (!pathname.startsWith("/v1/")) {
@@ -204,7 +208,7 @@ async function serve(t) {
       return response.end(JSON.stringify({ name: "otto", roles: ["operator"], may }));
     }
     server.stream = response;
-    for (const [event, data] of Object.entries(server.views)) {
+    for (const [event, data] of Object.entries(current)) {
       if (event !== "rollout" || searchParams.has(event)) server.send(event, data);
     }
   }).listen(0, "127.0.0.1");
