@@ -1,6 +1,6 @@
 //! Checks the conditions of a patch: before a switch those that refuse it, and afterwards those that leave the JVM unprotected.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -41,7 +41,21 @@ pub fn admit(jvm: &Jvm, patch: &Patch, is_revert: bool) -> Result<(), String> {
 pub fn obstacles(jvm: &Jvm, patch: &Patch) -> Result<String, String> {
     const LISTED_MAX: usize = 50;
     let jvm = &jvm.scope();
-    let holding = Facts::of(jvm, patch)?.holding(&|_, own| own.running().is_none() && !own.is_for_revert());
+    let mut holding =
+        Facts::of(jvm, patch)?.holding(&|_, own| own.running().is_none() && !own.is_for_revert());
+    // A loop is an obstacle only for a thread that stays in it.
+    let is_loop = |index: usize| patch.conditions.get(index).is_some_and(|own| own.in_loop().is_some());
+    for _ in 0..IDLE_LOOKS {
+        if holding.iter().any(|(index, _)| is_loop(*index)) {
+            system::sleep(LOOK_INTERVAL_MICROS);
+            let now = Holders::of(jvm, patch, &|index, _| is_loop(index));
+            holding.retain_mut(|(index, threads)| {
+                let Some(threads) = threads.as_mut().filter(|_| is_loop(*index)) else { return true };
+                threads.retain(|thread| now.may_include(jvm, *index, *thread));
+                !threads.is_empty()
+            });
+        }
+    }
     Ok(holding.iter().take(LISTED_MAX).fold("holding".into(), |all, (index, _)| format!("{all} {index}")))
 }
 
@@ -80,7 +94,35 @@ pub fn left_behind(jvm: &Jvm, patch: &Arc<Patch>) -> Vec<Held> {
     held.collect()
 }
 
-/// Forgets the conditions whose patch is off or whose objects are gone. Without `searches`, only the collector shows that.
+/// The hashes of the objects or threads that each chosen condition holds for. A condition is missing if they are unknown.
+struct Holders(BTreeMap<usize, BTreeSet<i32>>);
+
+impl Holders {
+    fn of(jvm: &Jvm, patch: &Patch, is_chosen: &dyn Fn(usize, &Condition) -> bool) -> Self {
+        let chosen = patch.conditions.iter().enumerate().filter(|(index, own)| is_chosen(*index, own));
+        let mut all: BTreeMap<_, _> = chosen.map(|(index, _)| (index, BTreeSet::new())).collect();
+        let jvm = &jvm.scope();
+        let Some(Ok(facts)) = (!all.is_empty()).then(|| Facts::of(jvm, patch)) else {
+            return Self(BTreeMap::new());
+        };
+        for (index, objects) in facts.holding(is_chosen) {
+            match objects {
+                Some(objects) => {
+                    all.insert(index, objects.into_iter().map(|object| jvm.hash(object)).collect())
+                }
+                None => all.remove(&index),
+            };
+        }
+        Self(all)
+    }
+
+    fn may_include(&self, jvm: &Jvm, index: usize, object: Object) -> bool {
+        self.0.get(&index).is_none_or(|hashes| hashes.contains(&jvm.hash(object)))
+    }
+}
+
+/// Forgets the conditions whose patch is off, whose threads have left their loop, or whose objects are gone. Without
+/// `searches`, only the collector shows the last.
 pub fn review(jvm: &Jvm, searches: bool) {
     // Meanwhile the record shows them as lasting.
     let (on, mut all): (_, Vec<_>) = STATE.with(|state| {
@@ -91,26 +133,20 @@ pub fn review(jvm: &Jvm, searches: bool) {
         });
         ([&state.round.on[..], &state.withdrawn].concat(), taken.collect())
     });
-    let (len, mut reachable) = (all.len(), searches.then(BTreeSet::new));
-    for patch in on.iter().filter(|_| searches) {
-        let jvm = &jvm.scope();
-        let is_held = |index, _: &Condition| {
-            all.iter().any(|held| held.patch.id == patch.id && held.index == index && held.objects.is_some())
+    let holders_of = |patch: &Arc<Patch>| {
+        let is_asked = |index, own: &Condition| {
+            (searches || own.in_loop().is_some())
+                && all
+                    .iter()
+                    .any(|held| held.patch.id == patch.id && held.index == index && held.objects.is_some())
         };
-        for (_, objects) in
-            Facts::of(jvm, patch).map_or(alloc::vec![(0, None)], |facts| facts.holding(&is_held))
-        {
-            reachable = reachable.zip(objects).map(|(mut hashes, objects)| {
-                hashes.extend(objects.into_iter().map(|object| jvm.hash(object)));
-                hashes
-            });
-        }
-    }
+        (patch.id.clone(), Holders::of(jvm, patch, &is_asked))
+    };
+    let (len, holders) = (all.len(), on.iter().map(holders_of).collect::<BTreeMap<_, _>>());
     all.retain_mut(|held| {
-        let (jvm, is_on) = (jvm.scope(), on.iter().any(|patch| patch.id == held.patch.id));
-        let Some(objects) = &mut held.objects else { return is_on };
-        let is_reachable =
-            |object| is_on && reachable.as_ref().is_none_or(|hashes| hashes.contains(&jvm.hash(object)));
+        let (jvm, holders) = (jvm.scope(), holders.get(&held.patch.id));
+        let Some(objects) = &mut held.objects else { return holders.is_some() };
+        let is_reachable = |object| holders.is_some_and(|all| all.may_include(&jvm, held.index, object));
         objects
             .extract_if(.., |weak| !jvm.referent(weak).is_some_and(is_reachable))
             .for_each(|weak| jvm.release(weak));

@@ -9,17 +9,21 @@ use crate::jvm::{Jvm, Object};
 use crate::request::{Condition, Fact, Patch};
 use crate::state::STATE;
 
+const INITIALISER: &str = "<clinit>";
+
 /// A view of the JVM for one patch. Each part is read when it is first needed.
 pub struct Facts<'f> {
     jvm: &'f Jvm,
     patch: &'f Patch,
     classes: BTreeMap<String, Vec<Object>>,
     loaders: OnceCell<Vec<Object>>,
-    /// The class and the name of each method with a frame.
-    running: OnceCell<Option<BTreeSet<(String, String)>>>,
+    running: OnceCell<Option<Threads>>,
 }
 
-/// The index of a condition that holds, and the objects that it depends on, if they are known.
+/// The threads in each initialiser, and in each method that a condition asks about, by its class and its name.
+type Threads = BTreeMap<(String, String), Vec<Object>>;
+
+/// The index of a condition that holds, and the objects or threads that it depends on, if they are known.
 pub type Holding = (usize, Option<Vec<Object>>);
 
 /// By the names that the JDK, CGLIB, Byte Buddy, Hibernate, Weld, Quarkus and Javassist give.
@@ -66,7 +70,8 @@ impl<'f> Facts<'f> {
                     .map(|(object, _)| *object)
                     .collect()
             });
-            (index, objects)
+            let threads = || condition.in_loop().and_then(|(class, method)| self.threads_in(class, method));
+            (index, objects.or_else(|| threads().map(<[Object]>::to_vec)))
         });
         with_objects.filter(|(_, objects)| !objects.as_ref().is_some_and(Vec::is_empty)).collect()
     }
@@ -154,15 +159,38 @@ impl<'f> Facts<'f> {
     fn has_begun(&self, name: &str, class: Object) -> bool {
         let jvm = self.jvm;
         jvm.is_initialised(class)
-            || jvm.is_linked(class) && (self.is_running(name, "<clinit>") || jvm.is_initialised(class))
+            || jvm.is_linked(class) && (self.is_running(name, INITIALISER) || jvm.is_initialised(class))
     }
 
     fn is_running(&self, class: &str, method: &str) -> bool {
-        let read = || {
-            let methods = self.jvm.frames().ok()?.into_keys();
-            methods.map(|method| self.jvm.method(method).ok().map(|(class, name, _)| (class, name))).collect()
+        self.threads_in(class, method).is_none_or(|threads| !threads.is_empty())
+    }
+
+    /// `None` if the stacks can't be read.
+    fn threads_in(&self, class: &str, method: &str) -> Option<&[Object]> {
+        let all = self.running.get_or_init(|| self.threads()).as_ref()?;
+        Some(all.get(&(class.into(), method.into())).map_or(&[], Vec::as_slice))
+    }
+
+    fn threads(&self) -> Option<Threads> {
+        let facts = self.patch.conditions.iter().flat_map(|condition| &condition.facts);
+        let asked: BTreeSet<_> = facts.filter_map(Fact::running).collect();
+        let (mut all, mut names, mut is_whole) = (Threads::new(), BTreeMap::new(), true);
+        let mut name_if_asked = |method| {
+            let (class, name, _) = self.jvm.method(method).inspect_err(|_| is_whole = false).ok()?;
+            (name == INITIALISER || asked.contains(&(&class[..], &name[..]))).then_some((class, name))
         };
-        self.running.get_or_init(read).as_ref().is_none_or(|all| all.contains(&(class.into(), method.into())))
+        let read = self.jvm.stacks(&mut |thread, methods| {
+            let mut is_kept = false;
+            for name in
+                methods.filter_map(|own| names.entry(own).or_insert_with(|| name_if_asked(own)).clone())
+            {
+                all.entry(name).or_default().push(thread);
+                is_kept = true;
+            }
+            is_kept
+        });
+        (read.is_ok() && is_whole).then_some(all)
     }
 
     /// The loaders of the hosts. If none is loaded yet, the loaders that have the file of one.

@@ -86,6 +86,12 @@ pub enum Fact {
     Unknown,
 }
 
+impl Fact {
+    pub fn running(&self) -> Option<(&str, &str)> {
+        if let Self::Running(class, method) = self { Some((class, method)) } else { None }
+    }
+}
+
 impl Condition {
     fn read(reader: &mut Reader<'_>) -> Result<Self, Error> {
         let fact = |reader: &mut Reader<'_>| {
@@ -125,6 +131,11 @@ impl Condition {
             .find_map(|fact| if let Fact::Objects(class) = fact { Some(class.as_str()) } else { None })
     }
 
+    /// The class and the name of the method in whose loop a thread keeps an old result.
+    pub fn in_loop(&self) -> Option<(&str, &str)> {
+        self.facts.iter().filter(|_| !self.refuses).find_map(Fact::running)
+    }
+
     pub fn is_about_state(&self) -> bool {
         !self.refuses
             || self.facts.is_empty()
@@ -135,9 +146,7 @@ impl Condition {
     /// The class and the name of the method, if it is about calls in progress.
     pub fn running(&self) -> Option<(&str, &str)> {
         match &self.facts[..] {
-            [Fact::Running(class, method)] | [Fact::Reverting, Fact::Running(class, method)] => {
-                Some((class, method))
-            }
+            [only] | [Fact::Reverting, only] => only.running(),
             _ => None,
         }
     }

@@ -8,9 +8,9 @@ use suture_classfile::{Instruction, Method, shown};
 use suture_delta::jvm::Fact;
 
 use super::effects::{Change, Location, Root, Trace};
+use super::idioms;
 use super::products::{copies, is_accessor, is_supplier};
 use super::program::{Id, Program};
-use super::{idioms, rounds};
 use crate::names::CONSTRUCTOR;
 
 /// The facts that show each location in a JVM, with its field.
@@ -50,10 +50,8 @@ pub(super) fn unjudged<'p>(
     };
     if trace.writes.iter().any(is_stored) {
         Some("may be stored")
-    } else if trace.effects.changes_result && is_supplier(program, by) {
-        Some("return to unknown callers")
     } else {
-        rounds::keeps_result(program, trace, false).then_some("a loop may keep")
+        (trace.effects.changes_result && is_supplier(program, by)).then_some("return to unknown callers")
     }
 }
 

@@ -363,7 +363,7 @@ impl<'p> Search<'p> {
             program.flow(side, overload.filter(|_| side == Side::New).or_else(|| program.resolve(side, by))?)
         };
         let (mut effects, mut lasting, mut products) = (Effects::default(), BTreeSet::new(), BTreeSet::new());
-        let (mut settings, mut returns_product, mut holders) = (Vec::new(), true, Vec::new());
+        let (mut settings, mut returns_product, mut is_in_loop) = (Vec::new(), true, false);
         // The locations that get the result of a callee as it is, and those that get something else.
         let (mut cached, mut derived, mut doubt) = (BTreeSet::new(), BTreeSet::new(), None);
         for (side, other) in
@@ -387,9 +387,8 @@ impl<'p> Search<'p> {
                 }
             }
             doubt = doubt.or_else(|| unjudged(program, &trace, by, depth));
-            if !is_changed && rounds::keeps_result(program, &trace, true) {
-                holders.push((Fact::Running(shown(by[0]), shown(by[1])), None));
-            }
+            // A JVM itself tells the old frames of a changed method.
+            is_in_loop |= !is_changed && rounds::keeps_result(&trace);
             returns_product &= returns(&flow)
                 .all(|place| trace.changes[place] == Change::None || trace.passes_result_on(place));
             for location in trace.bypassing_caches() {
@@ -424,7 +423,7 @@ impl<'p> Search<'p> {
         lasting.extend(settings.into_iter().reduce(|old, new| &old & &new).into_iter().flatten());
         lasting
             .extend((effects.changes_result && idioms::fills_cache(method)).then_some((Root::Static, None)));
-        holders.extend(products.into_iter().map(|class| (Fact::Objects(shown(&class)), None)));
+        let mut holders: Vec<_> = products.iter().map(|class| (Fact::Objects(shown(class)), None)).collect();
         holders.extend(holders_of(program, (by, method), lasting, depth));
         for (cause, why) in effects
             .causes
@@ -435,6 +434,7 @@ impl<'p> Search<'p> {
                 .entry(cause)
                 .or_insert_with(|| format!("makes values that {why} in {}", names::member(by[0], by[1])));
         }
+        holders.extend(is_in_loop.then(|| (Fact::Running(shown(by[0]), shown(by[1])), None)));
         for (holder, field) in holders {
             for &Cause { method: cause, constructed, product } in &effects.causes {
                 // A static cache has no old result unless an object of the result's class lives.

@@ -1,4 +1,4 @@
-//! Finds results that a serving loop keeps in its own variables, such as the rights of its connection.
+//! Finds results that a loop keeps in its own variables, such as the rights of its connection.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -11,14 +11,9 @@ use suture_classfile::{Instruction, Member};
 use super::effects::Trace;
 use super::flow::{Flow, Sources, is_store, successors};
 use super::idioms;
-use super::program::{Program, Side};
 
-/// How many calls below a loop its wait may be.
-const WAIT_DEPTH: u32 = 3;
-
-/// Whether a loop uses a changed result, from a variable that is older than the loop. `serves` chooses those that are
-/// known to wait for input, or the others.
-pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>, serves: bool) -> bool {
+/// Whether a loop uses a changed result, from a variable that is older than the loop.
+pub(super) fn keeps_result(trace: &Trace<'_, '_>) -> bool {
     let flow = trace.flow;
     flow.instructions.iter().enumerate().any(|(end, last)| {
         let Instruction::Jump(_, start) = *last else { return false };
@@ -34,7 +29,6 @@ pub(super) fn keeps_result(program: &Program<'_>, trace: &Trace<'_, '_>, serves:
         };
         start <= end
             && !trace.results.is_empty()
-            && waits(program, &flow.instructions[start..=end], WAIT_DEPTH) == serves
             && ((start..=end).any(is_kept) || decides_on_state(trace, &(start..=end), &derived))
     })
 }
@@ -152,23 +146,4 @@ fn adds(instruction: &Instruction) -> bool {
         Instruction::Member(INVOKEVIRTUAL.., method) => idioms::adds_to_collection(method),
         _ => matches!(instruction, Instruction::Plain(IASTORE..=AASTORE)),
     }
-}
-
-fn waits(program: &Program<'_>, code: &[Instruction], depth: u32) -> bool {
-    code.iter().any(|instruction| {
-        let Instruction::Member(INVOKEVIRTUAL.., callee) = instruction else { return false };
-        let body = || program.method(Side::New, program.declaration(Side::New, callee)?)?.code.as_ref();
-        blocks(callee)
-            || depth > 0 && body().is_some_and(|body| waits(program, &body.instructions, depth - 1))
-    })
-}
-
-/// Whether a method of the JDK waits for a client, a timer or another thread.
-fn blocks(Member { owner, name, .. }: &Member) -> bool {
-    let starts = ["read", "accept", "receive", "select", "take", "await", "wait", "sleep", "acquire", "park"];
-    owner.starts_with("java")
-        && !owner.starts_with("java/util/function/")
-        && (owner.ends_with("/Scanner")
-            || owner.contains("Blocking") && name == "poll"
-            || starts.iter().any(|start| name.starts_with(start)))
 }

@@ -16,12 +16,12 @@ const TOO_DEEP: &str = "a stack is too deep";
 #[repr(transparent)]
 pub struct Method(Pointer);
 
-/// How many frames each method has.
-type Counts = BTreeMap<Method, usize>;
+/// Gets a thread with the methods of its frames, and returns whether it keeps the reference to the thread.
+type Visitor<'v> = &'v mut dyn FnMut(Object, &mut dyn Iterator<Item = Method>) -> bool;
 
 #[repr(C)]
 struct Stack {
-    thread: Pointer,
+    thread: Object,
     state: i32,
     frames: *const Frame,
     len: i32,
@@ -33,18 +33,28 @@ struct Frame {
     place: i64,
 }
 
-fn count(frames: &[Frame], counts: &mut Counts) {
-    frames.iter().for_each(|frame| *counts.entry(frame.method).or_default() += 1);
+fn methods(frames: &[Frame]) -> impl Iterator<Item = Method> {
+    frames.iter().map(|frame| frame.method)
 }
 
 impl Jvm {
-    pub fn frames(&self) -> Result<Counts, String> {
-        let mut counts = self.platform_frames()?;
+    /// How many frames each method has.
+    pub fn frames(&self) -> Result<BTreeMap<Method, usize>, String> {
+        let mut counts = BTreeMap::new();
+        self.stacks(&mut |_, methods| {
+            methods.for_each(|method| *counts.entry(method).or_default() += 1);
+            false
+        })?;
+        Ok(counts)
+    }
+
+    pub fn stacks(&self, visit: Visitor<'_>) -> Result<(), String> {
+        self.platform_stacks(visit)?;
         let kinds = ["java/lang/VirtualThread", "java/lang/ThreadBuilders$BoundVirtualThread"];
         if self.loaded(&|name| kinds.contains(&name))?.iter().any(|(class, _)| self.is_initialised(*class)) {
-            self.virtual_frames(self.root_container()?, &mut counts)?;
+            self.virtual_stacks(self.root_container()?, visit)?;
         }
-        Ok(counts)
+        Ok(())
     }
 
     /// Its class, its name, and whether it has got another body since.
@@ -58,16 +68,18 @@ impl Jvm {
         Ok((class, self.taken(name), is_obsolete != 0))
     }
 
-    fn platform_frames(&self) -> Result<Counts, String> {
+    fn platform_stacks(&self, visit: Visitor<'_>) -> Result<(), String> {
         for depth in DEPTHS {
-            let (mut len, mut stacks, mut counts) = (0, null_mut::<Stack>(), Counts::new());
+            let (mut len, mut stacks) = (0, null_mut::<Stack>());
             tool!(self, 100, depth, &raw mut stacks, &raw mut len)?;
             let all = slice(stacks, len);
-            all.iter().for_each(|stack| count(slice(stack.frames, stack.len), &mut counts));
             let is_whole = all.iter().all(|stack| stack.len < depth);
+            for stack in all.iter().filter(|_| is_whole) {
+                visit(stack.thread, &mut methods(slice(stack.frames, stack.len)));
+            }
             self.give_back(stacks.cast());
             if is_whole {
-                return Ok(counts);
+                return Ok(());
             }
         }
         Err(TOO_DEEP.into())
@@ -89,30 +101,26 @@ impl Jvm {
         }
     }
 
-    fn virtual_frames(&self, root: Object, counts: &mut Counts) -> Result<(), String> {
+    fn virtual_stacks(&self, root: Object, visit: Visitor<'_>) -> Result<(), String> {
         let mut containers = alloc::vec![root];
         while let Some(container) = containers.pop() {
             containers.extend(self.streamed(container, c"children")?);
             for thread in self.streamed(container, c"threads")? {
                 // IsVirtualThread
-                if call!(self.jni, 234, thread => u8) != 0 {
-                    self.frames_of(thread, counts)?;
+                if call!(self.jni, 234, thread => u8) == 0 || !self.stack_of(thread, visit)? {
+                    call!(self.jni, 23, thread => ()); // DeleteLocalRef
                 }
-                call!(self.jni, 23, thread => ()); // DeleteLocalRef
             }
         }
         Ok(())
     }
 
-    fn frames_of(&self, thread: Object, counts: &mut Counts) -> Result<(), String> {
+    fn stack_of(&self, thread: Object, visit: Visitor<'_>) -> Result<bool, String> {
         for depth in DEPTHS {
             let (mut frames, mut len) = (Vec::<Frame>::with_capacity(depth as usize), 0);
             match tool!(self, 104, thread, 0, depth, frames.as_mut_ptr(), &raw mut len) {
                 Err(error) if error != "JVMTI_ERROR_THREAD_NOT_ALIVE" => return Err(error),
-                _ if len < depth => {
-                    count(slice(frames.as_ptr(), len), counts);
-                    return Ok(());
-                }
+                _ if len < depth => return Ok(visit(thread, &mut methods(slice(frames.as_ptr(), len)))),
                 _ => {}
             }
         }

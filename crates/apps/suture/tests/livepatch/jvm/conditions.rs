@@ -143,6 +143,35 @@ fn a_result_in_a_variable_of_a_serving_loop_counts_while_that_runs() {
     );
 }
 
+const WAITS: &str = r#"
+// app/Session
+import java.util.concurrent.*;
+class Rules { static int granted(int asked) { return asked & «15|7»; } }
+class Session { static final Exchanger<Integer> LINE = new Exchanger<>(); static Thread thread;
+    static Object serve() throws Exception { for (int rights = Rules.granted(15); LINE.exchange(rights) != 0;) {} return null; }
+    static String ask(int word) { try { int rights = LINE.exchange(word); if (word == 0) thread.join(); return "" + rights; } catch (Exception e) { return "" + e; } } }
+class Login { public String toString() {
+    FutureTask<Object> task = new FutureTask<>(Session::serve);
+    try { Session.thread = (Thread) Thread.class.getMethod("startVirtualThread", Runnable.class).invoke(null, task); }
+    catch (ReflectiveOperationException older) { (Session.thread = new Thread(task)).start(); }
+    return Session.ask(1); } }
+class Logout { public String toString() { return Session.ask(0); } }
+"#;
+
+#[test]
+fn a_loop_counts_however_it_waits_and_only_until_its_old_threads_have_left() {
+    let pair = jars(&format!("{MAIN}{WAITS}"), 8);
+    pair.diff();
+    for version in [INSTALLED, "21"] {
+        let mut target = start(version, &pair.old, &[]);
+        assert_eq!(target.ask("Login"), "15");
+        assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6), "{version}");
+        assert_eq!(already_run(&pair, &target), "Rules.granted");
+        assert_eq!(["Logout", "Login"].map(|line| target.ask(line)), ["15", "7"]);
+        assert_eq!(already_run(&pair, &target), "", "{version}");
+    }
+}
+
 const HAZARDS: &str = r#"
 // app/State
 class Range { final long first = number(-1); static long number(int bits) { return bits «|& 0xffffffffL»; } boolean has(int bits) { return number(bits) == first; } }
