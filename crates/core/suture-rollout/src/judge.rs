@@ -215,7 +215,10 @@ impl Judge {
 
     /// Evidence grows only so fast, so an outage shows in the estimate first.
     fn hints_at_harm(&self) -> bool {
-        self.clean < CLEAN_ENOUGH && (self.evidence.is_suspicious() || self.after.score() > SIGNIFICANT)
+        // A few requests are not significant beside an old difference, even if they all fail.
+        let mostly_fails = self.after.canary.rate() > self.tolerated(self.after.control.rate()).max(0.5);
+        self.clean < CLEAN_ENOUGH
+            && (mostly_fails || self.evidence.is_suspicious() || self.after.score() > SIGNIFICANT)
     }
 
     /// The verdict so far. `bad` names what is counted, such as "errors".

@@ -1,9 +1,10 @@
 //! Prints and plots how often and how soon the judge and two common rules roll a patch back.
 //!
-//! A number as argument says how many traces each row has.
+//! A number as argument says how many traces each row has. The argument `soaks` selects the tables of short soaks.
 
 mod rules;
 mod scale;
+mod soaks;
 #[path = "../../tests/gates/traces.rs"]
 mod traces;
 
@@ -27,6 +28,10 @@ const PLOT: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/judge.svg");
 
 fn main() -> Result<(), Box<dyn Error>> {
     let runs = std::env::args().find_map(|word| word.parse().ok()).unwrap_or(RUNS).max(1);
+    soaks::print(runs);
+    if std::env::args().any(|word| word == "soaks") {
+        return Ok(());
+    }
     if runs >= RUNS {
         scale::print();
     }

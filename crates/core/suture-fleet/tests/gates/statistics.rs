@@ -63,3 +63,12 @@ fn an_operator_has_time_to_say_that_the_clients_have_left() {
     let traces::Outcome { hold, failure, .. } = traces::gates(&traces::DEPARTURE.trace(0));
     assert!(hold.zip(failure).is_some_and(|(hold, failure)| hold + 100 <= failure), "{hold:?} {failure:?}");
 }
+
+#[test]
+fn a_short_soak_passes_good_patches_and_keeps_a_failing_canary_alone() {
+    let [good, failing, ..] = traces::PROBED;
+    let runs = |scenario: Scenario| (0..RUNS).map(move |seed| traces::soaked(&scenario.trace(seed), 6));
+    assert!(runs(good).all(|run| run.passed.is_some() && !run.is_stopped));
+    assert!(runs(good).filter(|run| run.passed == Some(6)).count() * 2 > RUNS as usize);
+    assert!(runs(failing).all(|run| run.passed.is_none() && run.is_stopped));
+}

@@ -37,6 +37,8 @@ pub(crate) struct Scenario {
     edge: f64,
     /// Requests a second of canary and control.
     rates: [f64; 2],
+    /// Whether each node has just one request a second instead, as a probe makes it.
+    is_probe: bool,
     /// What the patch multiplies by.
     effect: f64,
     /// The seconds at which the effect begins, and at which it is full.
@@ -80,6 +82,7 @@ const ERRORS: Scenario = Scenario {
     latency: false,
     edge: P90,
     rates: [100.0; 2],
+    is_probe: false,
     effect: 1.0,
     onset: [-1.0, 0.0],
     bias: 1.0,
@@ -168,6 +171,17 @@ pub(crate) const HIDDEN: [Scenario; 6] = [
     Scenario { name: "no control: latency × 2 on all", latency: true, effect: 2.0, ..ALONE },
 ];
 
+const PROBE: Scenario = Scenario { name: "a probe: no change", is_probe: true, ..ERRORS };
+
+/// A good patch and bad ones, in a service of which only a probe tells.
+pub(crate) const PROBED: [Scenario; 5] = [
+    PROBE,
+    Scenario { name: "a probe: all fail", effect: 100.0, ..PROBE },
+    Scenario { name: "a probe: half fail", effect: 50.0, ..PROBE },
+    Scenario { name: "a probe: a tenth fail", effect: 10.0, ..PROBE },
+    Scenario { name: "a probe: latency × 10", latency: true, effect: 10.0, ..PROBE },
+];
+
 /// What each node served in each second.
 pub(crate) struct Trace {
     /// The signal that the scenario is about.
@@ -229,7 +243,7 @@ impl Scenario {
     pub(crate) fn trace(&self, seed: u32) -> Trace {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(seed.into());
         let seconds = 2 * SECONDS + if self.effect > 1.0 { 0 } else { SECOND_STAGE };
-        let other = Self { latency: !self.latency, rates: self.rates, ..ERRORS };
+        let other = Self { latency: !self.latency, rates: self.rates, is_probe: self.is_probe, ..ERRORS };
         let [mut own, mut other] = [self, &other]
             .map(|signal| (0..seconds).map(|second| signal.sample(&mut random, second)).collect());
         self.day.change(&mut random, [&mut own, &mut other]);
@@ -251,6 +265,9 @@ impl Scenario {
             } else {
                 0.01 * factor * level
             };
+            if self.is_probe {
+                return Counts { requests: 1, bad: random.random_bool(share.min(1.0)).into() };
+            }
             let mut count = |mean: f64| random.sample(Poisson::new(mean).unwrap());
             let bad = burst * count(rate * load * share / burst);
             Counts { requests: (bad + count(rate * load * (1.0 - share))) as u32, bad: bad as u32 }
@@ -272,32 +289,47 @@ pub(crate) struct Outcome {
     pub(crate) hold: Option<usize>,
 }
 
-pub(crate) fn gates(trace: &Trace) -> Outcome {
-    let (mut gates, mut history) = (Gates::new(&PlanFile::parse(PLAN).unwrap()), History::default());
-    let (errors, latency) =
-        if trace.latency { (&trace.other, &trace.own) } else { (&trace.own, &trace.other) };
-    let mut outcome = Outcome::default();
-    for (second, (errors, latency)) in errors.iter().zip(latency).enumerate() {
+/// The gates of a plan, as they get a trace.
+struct Replay<'t> {
+    trace: &'t Trace,
+    gates: Gates,
+    history: History,
+}
+
+impl<'t> Replay<'t> {
+    fn new(trace: &'t Trace, plan: &str) -> Self {
+        Self { trace, gates: Gates::new(&PlanFile::parse(plan).unwrap()), history: History::default() }
+    }
+
+    /// The verdicts after a second in which so many nodes have the patch. The first come just before the patch.
+    fn second(&mut self, second: usize, stage: usize, patched: usize) -> Vec<Verdict> {
+        let (own, other) = (self.trace.own[second], self.trace.other[second]);
+        let (errors, latency) = if self.trace.latency { (other, own) } else { (own, other) };
         let clock = Duration::from_secs(second as u64 + 1);
-        for ((name, Counts { requests, bad }), slow) in NODES.into_iter().zip(*errors).zip(latency) {
+        for ((name, Counts { requests, bad }), slow) in NODES.into_iter().zip(errors).zip(latency) {
             let histogram =
                 Reading::Histogram { edges: vec![0.1], counts: vec![slow.requests - slow.bad, slow.bad] };
             let signals =
                 [("errors".into(), Reading::Counts { requests, bad }), ("latency".into(), histogram)].into();
-            history.add(name, clock, &[Sample { sequence: clock.as_secs(), age_ms: 0, signals }]);
+            self.history.add(name, clock, &[Sample { sequence: clock.as_secs(), age_ms: 0, signals }]);
         }
-        let Some(since_patch) = (second + 1).checked_sub(SECONDS) else { continue };
-        let patched = second / SECONDS;
-        let (canary, control) =
-            NODES.split_at(if trace.is_alone && patched > 0 { NODES.len() } else { patched });
-        let arms = Arms {
-            stage: patched.saturating_sub(1),
-            canary: canary.into(),
-            control: control.into(),
-            ..Arms::default()
-        };
-        for (_, verdict) in gates.tick(clock, Timestamp::UNIX_EPOCH + clock, &history, &arms) {
-            let note = |first: &mut Option<usize>| _ = first.get_or_insert(since_patch);
+        if second + 1 < SECONDS {
+            return Vec::new();
+        }
+        let (canary, control) = NODES.split_at(patched);
+        let arms = Arms { stage, canary: canary.into(), control: control.into(), ..Arms::default() };
+        let verdicts = self.gates.tick(clock, Timestamp::UNIX_EPOCH + clock, &self.history, &arms);
+        verdicts.into_iter().map(|(_, verdict)| verdict).collect()
+    }
+}
+
+pub(crate) fn gates(trace: &Trace) -> Outcome {
+    let (mut replay, mut outcome) = (Replay::new(trace, PLAN), Outcome::default());
+    for second in 0..trace.own.len() {
+        let stages = second / SECONDS;
+        let patched = if trace.is_alone && stages > 0 { NODES.len() } else { stages };
+        for verdict in replay.second(second, stages.saturating_sub(1), patched) {
+            let note = |first: &mut Option<usize>| _ = first.get_or_insert(second + 1 - SECONDS);
             match verdict {
                 Verdict::Fail(text) => {
                     note(&mut outcome.failure);
@@ -314,4 +346,36 @@ pub(crate) fn gates(trace: &Trace) -> Outcome {
         }
     }
     outcome
+}
+
+/// A rollout to three nodes under the plan that `propose --soak` makes.
+#[derive(Debug, Default)]
+pub(crate) struct Soaked {
+    /// The seconds until the canary passes, and the other two nodes get the patch.
+    pub(crate) passed: Option<usize>,
+    /// Whether a gate fails or holds the rollout before it completes.
+    pub(crate) is_stopped: bool,
+}
+
+pub(crate) fn soaked(trace: &Trace, soak: usize) -> Soaked {
+    let last = soak.min(30);
+    let plan = format!(
+        "version = 1\nstage = [{{ count = 1, soak = '{soak}s' }}, {{ percent = 100, soak = '{last}s' }}]\n\
+         gate = [{{ name = 'errors', compare = 'errors', min_requests = {last} }},\n\
+         {{ name = 'latency', compare = 'latency', min_requests = {last} }}]"
+    );
+    let (mut replay, mut soaked) = (Replay::new(trace, &plan), Soaked::default());
+    for second in 0..trace.own.len() {
+        let (since_patch, stage) = (second.saturating_sub(SECONDS), usize::from(soaked.passed.is_some()));
+        let verdicts = replay.second(second, stage, usize::from(second >= SECONDS) + 2 * stage);
+        soaked.is_stopped = verdicts.iter().any(|own| matches!(own, Verdict::Fail(_) | Verdict::Suspect(_)));
+        let has_passed = verdicts.iter().all(|own| matches!(own, Verdict::Pass(_)));
+        match soaked.passed {
+            _ if soaked.is_stopped => break,
+            None if has_passed && since_patch >= soak => soaked.passed = Some(since_patch),
+            Some(at) if has_passed && since_patch >= at + last => break,
+            _ => {}
+        }
+    }
+    soaked
 }
