@@ -94,6 +94,8 @@ pub enum OldCode {
     Copy(String, String),
     /// Results of this method from before the patch may be in use, for this reason.
     Results(String, String),
+    /// The same, but only until some threads have left a loop.
+    InLoop(String, String),
     /// The stacks could not be read.
     Unknown,
 }

@@ -45,10 +45,14 @@ impl Record {
         } else {
             patch.conditions.iter().filter(|condition| !condition.refuses).map(Some).collect()
         };
-        held.sort_by_key(|condition| condition.map(|condition| (&condition.function, condition.why.len())));
+        let is_loop =
+            |own: &Condition| !own.refuses && own.facts.iter().any(|fact| matches!(fact, Fact::Running(..)));
+        held.sort_by_key(|condition| condition.map(|own| (&own.function, is_loop(own), own.why.len())));
         held.dedup_by_key(|condition| condition.map(|condition| &condition.function));
-        let described =
-            |condition: &Condition| OldCode::Results(condition.function.clone(), condition.why.clone());
+        let described = |own: &Condition| {
+            let kind = if is_loop(own) { OldCode::InLoop } else { OldCode::Results };
+            kind(own.function.clone(), own.why.clone())
+        };
         held.into_iter()
             .filter(|_| patch.is_on)
             .map(|condition| condition.map_or(OldCode::Unknown, described))

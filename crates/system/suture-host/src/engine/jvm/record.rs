@@ -19,6 +19,9 @@ pub(super) fn applied(jvm: &Jvm) -> Result<Vec<Applied>, Refusal> {
         suture_jvm::OldCode::Results(name, why) => {
             OldCode { function: Some(name), already_run: Some(why), ..UNKNOWN }
         }
+        suture_jvm::OldCode::InLoop(name, why) => {
+            OldCode { function: Some(name), already_run: Some(why), in_loop: true, ..UNKNOWN }
+        }
         suture_jvm::OldCode::Unknown => UNKNOWN,
     };
     let applied = |(patch, old): (suture_jvm::Patch, Vec<_>)| Applied {
