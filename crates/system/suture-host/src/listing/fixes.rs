@@ -71,17 +71,23 @@ fn kept_doubt(file: &Path) -> Option<String> {
     }
 }
 
-/// Evidence that can't be read or trusted doesn't count.
-fn probed(file: &Path, digest: Digest) -> Option<Probed> {
-    let Some(trust) = trust_dir::find(None) else {
+/// Evidence that can't be read or trusted doesn't count. A doubt needs no trust, and unreadable statements may have one.
+fn probed(file: &Path, digest: Digest, trust: Option<&Path>) -> Probed {
+    let kept = kept_doubt(&doubt_file(file));
+    let Some(trust) = trust else {
         let ids = files::read(&probe_file(file), "the evidence")
             .ok()
             .and_then(|json| serde_json::from_slice(&json).ok());
-        return Some(Probed { ids: ids.unwrap_or_default(), doubt: kept_doubt(&doubt_file(file)) });
+        return Probed { ids: ids.unwrap_or_default(), doubt: kept };
     };
-    let root = statement_file::read_root(&trust).ok()?;
-    let lines = StatementFile::of(file, None).read_for(&root).ok()?;
-    Some(suture_trust::verify(&root, digest, lines.envelopes(), jiff::Timestamp::now()).probed())
+    let signed = statement_file::read_root(trust).and_then(|root| {
+        let lines = StatementFile::of(file, None).read_for(&root)?;
+        Ok(suture_trust::verify(&root, digest, lines.envelopes(), jiff::Timestamp::now()).probed())
+    });
+    let unread = |failure: Failure| format!("the results of its rehearsals can't be read: {}", failure.what);
+    let signed =
+        signed.unwrap_or_else(|failure| Probed { doubt: Some(unread(failure)), ..Probed::default() });
+    Probed { doubt: signed.doubt.or(kept), ..signed }
 }
 
 /// Reads the bundles in `named` files and directories, or else those in the `usual` directories.
@@ -155,7 +161,7 @@ impl Fix {
         let signed: BTreeSet<_> =
             patch.vulnerabilities.iter().chain(live.map(|(id, _)| id)).cloned().collect();
         let vulnerabilities = if signed.is_empty() { of_case.chain(of_name).collect() } else { signed };
-        let probed = probed(file, patch.digest).unwrap_or_default();
+        let probed = probed(file, patch.digest, trust_dir::find(None).as_deref());
         Ok(Self {
             deltas: deltas.collect(),
             vulnerabilities,
@@ -237,5 +243,14 @@ mod tests {
         assert_eq!(super::kept_doubt(&file), None);
         std::fs::write(&file, [0xff]).unwrap();
         assert!(super::kept_doubt(&file).unwrap().contains("fix.doubt.txt can't be read"));
+    }
+
+    #[test]
+    fn a_trust_root_that_cannot_be_read_gives_a_doubt() {
+        let directory = tempfile::tempdir().unwrap();
+        let (bundle, digest) = (directory.path().join("fix.bundle"), super::Digest::of(b""));
+        assert_eq!(super::probed(&bundle, digest, None).doubt, None);
+        let doubt = super::probed(&bundle, digest, Some(directory.path())).doubt.unwrap();
+        assert!(doubt.starts_with("the results of its rehearsals can't be read"), "{doubt}");
     }
 }
