@@ -5,13 +5,14 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::Failure;
+use crate::outcomes::{NOT_PROTECTED, ended, old_state};
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/go-fixes");
 const START_MAX: Duration = Duration::from_mins(2);
@@ -87,17 +88,6 @@ impl Drop for Running {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
-    }
-}
-
-/// Its standard output, if it has ended with one of these codes.
-pub(crate) fn ended(output: Output, codes: &[i32]) -> Result<String, Failure> {
-    let [said, complaint] =
-        [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    if output.status.code().is_some_and(|code| codes.contains(&code)) {
-        Ok(said)
-    } else {
-        Err((complaint + &said).into())
     }
 }
 
@@ -194,7 +184,7 @@ impl Trial<'_> {
     }
 
     /// Unused closures count as old code until the next garbage collection, which requests bring about.
-    fn becomes_protected(&self, running: &Running) -> Result<bool, Failure> {
+    fn settled_state(&self, running: &Running) -> Result<&'static str, Failure> {
         const REQUESTS_MAX: usize = 40;
         for _ in 0..REQUESTS_MAX {
             self.probe()?;
@@ -202,22 +192,22 @@ impl Trial<'_> {
                 .shell(&format!(r#"exec "$SUTURE" apply fix.delta --pid {}"#, running.0.id()))
                 .output()?;
             if again.status.success() {
-                return Ok(true);
+                return Ok(old_state(&again));
             }
         }
-        Ok(false)
+        Ok(NOT_PROTECTED)
     }
 
     fn try_live(&self) -> Result<String, Failure> {
         let after = self.start("fix.new")?.1;
         let (running, before) = self.start("stock")?;
-        let mut has_old_code = false;
+        let mut first = "";
         for (verb, expected) in [("apply", &after), ("revert", &before), ("apply", &after)] {
             let output = self
                 .shell(&format!(r#"exec "$SUTURE" {verb} fix.delta --pid {}"#, running.0.id()))
                 .output()?;
             fs::write(self.work.join(format!("{verb}.log")), &output.stdout)?;
-            has_old_code = output.status.code() == Some(6);
+            first = old_state(&output);
             ended(output, &[0, 6])?;
             let answer =
                 self.probe().map_err(|failure| format!("wrong in silence after {verb}: {failure}"))?;
@@ -227,13 +217,13 @@ impl Trial<'_> {
                 );
             }
         }
-        let is_exposed = has_old_code && !self.becomes_protected(&running)?;
+        let settled = if first == NOT_PROTECTED { self.settled_state(&running)? } else { first };
         let remarks = [
             (!self.fix.compatible.is_empty(), " with `--type`"),
             (!self.fix.values.is_empty(), " with `--value`"),
             (before == after, "; the probe shows no fix"),
-            (has_old_code && !is_exposed, "; protected only after further requests"),
-            (is_exposed, "; not protected"),
+            (settled != first, "; protected only after further requests"),
+            (true, settled),
         ];
         Ok(remarks
             .into_iter()

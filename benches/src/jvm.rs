@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::Failure;
-use crate::go_fixes::ended;
+use crate::outcomes::{ended, old_state};
 pub(crate) use costs::measure as costs;
 pub(crate) use fixes::measure as fixes;
 
@@ -154,8 +154,8 @@ impl<'a> Trial<'a> {
         Ok(Running(child, BufReader::new(output)))
     }
 
-    /// Returns whether old code goes on.
-    fn operate(&self, verb: &str, jvm: &Running) -> Result<bool, Failure> {
+    /// Returns what a row says of old state.
+    fn operate(&self, verb: &str, jvm: &Running) -> Result<&'static str, Failure> {
         let output = self
             .command(&self.suture)
             .args([verb, "fix.delta", "--pid", &jvm.0.id().to_string()])
@@ -163,8 +163,8 @@ impl<'a> Trial<'a> {
         if output.status.code() == Some(4) {
             return Err(Refused(String::from_utf8_lossy(&output.stdout).replace('\n', " ")).into());
         }
-        let has_old_code = output.status.code() == Some(6);
-        ended(output, &[0, 6]).map(|_| has_old_code)
+        let state = old_state(&output);
+        ended(output, &[0, 6]).map(|_| state)
     }
 
     fn hosts(&self) -> Result<Vec<Host>, Failure> {

@@ -16,6 +16,7 @@ mod fleet;
 mod go;
 mod go_fixes;
 mod jvm;
+mod outcomes;
 mod packages;
 mod pauses;
 mod program;

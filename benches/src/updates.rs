@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::Failure;
+use crate::outcomes::old_state;
 use daemon::Daemon;
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/updates");
@@ -146,11 +147,12 @@ impl Trial<'_> {
             Err(_) if self.update.crashes => return Ok("not tried: it crashes without a patch".to_owned()),
             started => started?,
         };
-        let mut has_old_code = false;
+        let mut state = "";
         for (verb, expected) in [("apply", &after), ("revert", &before), ("apply", &after)] {
             let mut command = self.suture();
             let output = command.args([verb, "fix.delta", "--pid", &daemon.pid().to_string()]).output()?;
-            has_old_code = verb == "apply" && output.status.code() == Some(6);
+            state = old_state(&output);
+            let has_old_code = verb == "apply" && output.status.code() == Some(6);
             if !output.status.success() && !has_old_code {
                 return Err(format!(
                     "{verb}: {}",
@@ -167,7 +169,7 @@ impl Trial<'_> {
             }
         }
         let cure = if before == after { "; the probe shows no fix" } else { "" };
-        Ok(format!("live{cure}{}", if has_old_code { "; not protected" } else { "" }))
+        Ok(format!("live{cure}{state}"))
     }
 
     fn try_nothing(&self) -> Result<String, Failure> {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::{Running, Trial, list};
 use crate::Failure;
-use crate::go_fixes::ended;
+use crate::outcomes::ended;
 use crate::program::median;
 
 /// Fixes of netty's decoder for HTTP: one with new static methods, and one with a new instance field that each line reads.

@@ -60,9 +60,9 @@ fn try_live(trial: &Trial<'_>) -> Result<String, Failure> {
         if probe.is_empty() { String::new() } else { trial.start(1, &QUICK, probe, &[])?.ask(advisory)? };
     let classes: Vec<_> = trial.hosts()?.into_iter().map(|(name, _)| name).collect();
     let mut jvm = trial.start(0, &QUICK, probe, &classes)?;
-    let (before, mut has_old_code) = (jvm.ask(advisory)?, false);
+    let (before, mut state) = (jvm.ask(advisory)?, "");
     for (verb, expected) in [("apply", &after), ("revert", &before), ("apply", &after)] {
-        has_old_code = match trial.operate(verb, &jvm) {
+        state = match trial.operate(verb, &jvm) {
             Err(why) if verb == "apply" && why.is::<Refused>() && jvm.ask(advisory)? == before => {
                 return Ok(format!("refused by the JVM: {why}"));
             }
@@ -79,5 +79,5 @@ fn try_live(trial: &Trial<'_>) -> Result<String, Failure> {
         .map(|own| format!(" with `{own}`"))
         .unwrap_or_default();
     let cure = if before == after { "" } else { "; the probe shows the cure" };
-    Ok(format!("live{option}{cure}{}", if has_old_code { "; not protected" } else { "" }))
+    Ok(format!("live{option}{cure}{state}"))
 }
