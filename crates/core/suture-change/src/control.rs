@@ -38,17 +38,11 @@ impl<'g> Iteration<'g> {
     /// The steps between a branch and the place where its paths meet again.
     pub fn controlled_by(&self, branch: usize) -> BTreeSet<usize> {
         let join = |step: usize| self.post_dominators.immediate_dominator(step.into()).map(NodeIndex::index);
-        let (mut found, mut open) = (BTreeSet::new(), self.next[branch].clone());
-        while let Some(step) = open.pop() {
-            if Some(step) != join(branch)
-                && join(step).is_some()
-                && !self.starts.contains(&step)
-                && found.insert(step)
-            {
-                open.extend(&self.next[step]);
-            }
-        }
-        found
+        let is_inside = |step: &usize| {
+            Some(*step) != join(branch) && join(*step).is_some() && !self.starts.contains(step)
+        };
+        let next = |step: usize| self.next[step].iter().copied().filter(is_inside);
+        crate::paths::reach(next(branch), usize::MAX, next)
     }
 }
 

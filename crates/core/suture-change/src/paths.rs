@@ -5,11 +5,13 @@
 
 mod loops;
 mod order;
+mod search;
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::loops::Loop;
+pub use self::search::{nearest, reach, reached};
 
 /// So many nested conditions are compared.
 const LEVELS_MAX: usize = 3;
@@ -346,20 +348,6 @@ pub fn reversed(edges: &[Vec<usize>]) -> Vec<Vec<usize>> {
     for (from, targets) in edges.iter().enumerate() {
         for to in targets {
             found[*to].push(from);
-        }
-    }
-    found
-}
-
-fn reached(edges: &[Vec<usize>], mut open: Vec<usize>, is_open: impl Fn(Edge) -> bool) -> Vec<bool> {
-    let mut found = vec![false; edges.len()];
-    while let Some(at) = open.pop() {
-        if !std::mem::replace(&mut found[at], true) {
-            for (side, to) in edges[at].iter().enumerate() {
-                if !found[*to] && is_open((at, side)) {
-                    open.push(*to);
-                }
-            }
         }
     }
     found

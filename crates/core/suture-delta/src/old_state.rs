@@ -43,6 +43,11 @@ pub fn doubt_note(function: &str, why: &str) -> String {
     format!("{DOUBT}{function} {why}")
 }
 
+/// The reason for a doubt about a function with a changed call, below which `writer` makes stores beyond a bound.
+pub fn uncompared(writer: &str) -> String {
+    format!("changes a call that leads to {writer}, whose stores were not compared")
+}
+
 /// The note with the functions through which an old result goes. They end with its holder.
 pub fn path_note(names: &[&str]) -> String {
     format!("{PATH}{}", names.join(" → "))

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
+use suture_change::paths::reach;
 
 use crate::models::{Effect, Models};
 use crate::step::{Action, Id, PASSED, Place, Step};
@@ -30,23 +31,6 @@ pub struct Body<'d> {
 /// The steps that a search has passed, for each place.
 #[derive(Default)]
 struct Visited(Vec<(Place, Vec<bool>)>);
-
-/// The nodes within `depth` edges of the first ones, which are included.
-pub fn reach<T: Copy + Ord, I: IntoIterator<Item = T>>(
-    first: impl IntoIterator<Item = T>,
-    depth: usize,
-    mut next: impl FnMut(T) -> I,
-) -> BTreeSet<T> {
-    let mut found: BTreeSet<T> = first.into_iter().collect();
-    let mut level: Vec<T> = found.iter().copied().collect();
-    for _ in 0..depth {
-        level = level.into_iter().flat_map(&mut next).filter(|node| found.insert(*node)).collect();
-        if level.is_empty() {
-            break;
-        }
-    }
-    found
-}
 
 impl<'d> Body<'d> {
     /// Each index in `next` must be that of a step.

@@ -16,9 +16,10 @@ mod search;
 mod step;
 pub mod text;
 
-pub use body::{Body, Origin, Use, reach};
+pub use body::{Body, Origin, Use};
 pub use models::{Effect, Models};
 pub use phases::Phases;
 pub use program::{Keeper, Memo, Program, Received, Root, Runs, Shape, Site};
 pub use search::{Change, Search, Start, roots};
 pub use step::{Action, CLOSURE, Id, Operator, PASSED, Place, Step};
+pub use suture_change::paths::reach;

@@ -1,5 +1,6 @@
 //! Patches stripped Go programs whose collector, preemption and profiler are as busy as they can be.
 
+mod bounds;
 mod flows;
 mod hooks;
 mod loops;

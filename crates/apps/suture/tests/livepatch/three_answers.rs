@@ -61,3 +61,13 @@ fn a_result_that_goes_to_unknown_callers_applies_with_a_doubt() {
         assert_eq!((result["doubt"].as_str(), target.ask("z")), (doubt, "no".to_owned()));
     }
 }
+
+#[test]
+fn a_store_beyond_the_compared_callees_is_a_doubt() {
+    for (option, expected) in [("", "none-found"), (" -DSTORE", "unknown")] {
+        let report = Pair::build("c/deep_store.c", &format!("gcc -O2{option}")).diff();
+        assert_eq!(report["old_state"], expected, "{report}");
+        let doubt = "log_out changes a call that leads to fourth, whose stores were not compared";
+        assert_eq!(report["notes"].to_string().contains(doubt), expected == "unknown");
+    }
+}

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use suture_change::paths::nearest;
 use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{
     ACONST_NULL, ALOAD, GETFIELD, GETSTATIC, INVOKEVIRTUAL, IRETURN, PUTFIELD, PUTSTATIC, RETURN,
 };
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
+use suture_delta::old_state::{doubt_note, uncompared};
 
 use super::conditions;
 use super::flow::Flow;
@@ -32,6 +34,10 @@ type Call<'p> = (Id<'p>, Option<Vec<Origin>>);
 
 pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
     for method in changed_methods(program).into_iter().filter(|method| !method[1].starts_with('<')) {
+        if let Some([class, name, _]) = further_writer(program, method) {
+            let why = uncompared(&names::member(class, name));
+            findings.notes.insert(doubt_note(&names::member(method[0], method[1]), &why));
+        }
         for field @ [class, name, _] in dropped(program, method)
             .into_iter()
             .chain(unset(program, method))
@@ -54,6 +60,34 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
             );
         }
     }
+}
+
+/// A method that sets a field, at any depth below the callees that only one version calls with their arguments.
+fn further_writer<'p>(program: &Program<'p>, method: Id<'p>) -> Option<Id<'p>> {
+    [(Side::Old, Side::New), (Side::New, Side::Old)].into_iter().find_map(|(side, other)| {
+        let callees = |caller, known: &[(u64, u64)]| -> Vec<_> {
+            let Some(flow) = program.flow(side, caller) else { return Vec::new() };
+            let counts = |place: usize| {
+                (flow.operands[place].is_empty() || !is_in_new_object(&flow, place))
+                    && !flow.throws[place]
+                    && known.iter().all(|digests| digests.0 != flow.digests()[place].0)
+            };
+            calls(program, side, &flow).into_iter().filter(|call| counts(call.0)).map(|call| call.1).collect()
+        };
+        let is_writer = |id| {
+            let Some(flow) = program.flow(side, id) else { return false };
+            writes(program, side, &flow).iter().any(|write| {
+                let is_passed = write.value.iter().any(|node| *node >= flow.instructions.len());
+                (is_passed || flow.digests()[write.place].1 == 0)
+                    && program.is_kept(write.field)
+                    && !is_in_new_object(&flow, write.place)
+            })
+        };
+        let changed = callees(method, program.flow(other, method)?.digests());
+        nearest(changed.into_iter().flat_map(|id| callees(id, &[])).collect(), is_writer, |id| {
+            callees(id, &[])
+        })
+    })
 }
 
 /// Whether a field of a pooled object is reset after each use, as those of Tomcat's requests are.

@@ -8,6 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::ops::Range;
 use std::rc::Rc;
 
+use suture_change::paths::reach;
 use suture_classfile::descriptor::{slots, split};
 use suture_classfile::opcode::{
     ALOAD, ATHROW, CHECKCAST, GETFIELD, GETSTATIC, GOTO, ILOAD, IRETURN, NEW, PUTFIELD, PUTSTATIC, RETURN,
@@ -188,19 +189,20 @@ impl<'c> Flow<'c> {
 
     /// The nodes that the last operand of an instruction is computed from, with the branches that choose among them.
     pub(super) fn slice(&self, place: usize) -> BTreeSet<usize> {
-        let (mut pending, mut found) = (Vec::from_iter(self.operands[place].last()), BTreeSet::new());
-        while let Some(sources) = pending.pop() {
-            for node in sources.iter().copied() {
-                let branches =
-                    self.branches.iter().filter(|(_, all)| all.contains(&node) && !all.contains(&place));
-                for node in
-                    branches.map(|(branch, _)| *branch).chain([node]).filter(|node| found.insert(*node))
-                {
-                    pending.extend(self.operands.get(node).into_iter().flatten());
-                }
-            }
-        }
-        found
+        let choosing = |node: usize| {
+            let around =
+                self.branches.iter().filter(move |(_, all)| all.contains(&node) && !all.contains(&place));
+            around.map(|(branch, _)| *branch).chain([node])
+        };
+        let first = self.operands[place].last().into_iter().flat_map(|own| own.iter().copied());
+        reach(first.flat_map(choosing), usize::MAX, |node| {
+            self.operands
+                .get(node)
+                .into_iter()
+                .flatten()
+                .flat_map(|own| own.iter().copied())
+                .flat_map(choosing)
+        })
     }
 
     /// The nodes that are used as positions in arrays or texts.

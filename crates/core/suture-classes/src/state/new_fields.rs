@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use suture_change::paths::reach;
 use suture_classfile::access::{STATIC, SYNTHETIC, TRANSIENT};
 use suture_classfile::opcode::{GETFIELD, GETSTATIC, INVOKESTATIC, INVOKEVIRTUAL, POP, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Class, Field, Instruction, Member, shown};
@@ -253,13 +254,11 @@ fn captures(flow: &Flow<'_>, place: usize, object: &[usize]) -> bool {
 
 /// Whether the declared types of instance fields lead from a type to the class `owner`.
 fn may_refer_to(program: &Program<'_>, descriptor: &str, owner: &str) -> bool {
-    let (mut pending, mut seen) = (vec![descriptor], BTreeSet::new());
-    while let Some(next) = pending.pop() {
-        let name = next.trim_start_matches('[').strip_prefix('L').and_then(|name| name.strip_suffix(';'));
-        let class = name.filter(|name| seen.insert(*name)).and_then(|name| program.versions.new.get(name));
-        let fields =
-            class.into_iter().flat_map(|class| &class.fields).filter(|field| field.access & STATIC == 0);
-        pending.extend(fields.map(|field| field.descriptor.as_str()));
+    fn name(descriptor: &str) -> Option<&str> {
+        descriptor.trim_start_matches('[').strip_prefix('L')?.strip_suffix(';')
     }
-    seen.contains(owner)
+    let fields = |class| program.versions.new.get(class).into_iter().flat_map(|class| &class.fields);
+    let held =
+        |class| fields(class).filter(|own| own.access & STATIC == 0).filter_map(|own| name(&own.descriptor));
+    reach(name(descriptor), usize::MAX, held).contains(owner)
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use suture_change::control::Iteration;
+use suture_change::paths::reach;
 use suture_classfile::opcode::{AASTORE, DSUB, GOTO, IADD, IASTORE, INVOKEVIRTUAL, NEWARRAY, PUTFIELD};
 use suture_classfile::{Instruction, Member};
 
@@ -92,16 +93,9 @@ fn derived(trace: &Trace<'_, '_>, round: &RangeInclusive<usize>) -> BTreeSet<usi
 
 /// Whether any path from a place reads a variable before it assigns that.
 fn is_live(flow: &Flow<'_>, next: &[Vec<usize>], start: usize, variable: u16) -> bool {
-    let (mut open, mut seen) = (vec![start], BTreeSet::new());
-    while let Some(place) = open.pop() {
-        let instruction = &flow.instructions[place];
-        if !matches!(instruction, Instruction::Local(_, slot) if *slot == variable) {
-            open.extend(next[place].iter().filter(|to| seen.insert(**to)));
-        } else if !is_store(instruction) {
-            return true;
-        }
-    }
-    false
+    let uses = |at: usize| matches!(flow.instructions[at], Instruction::Local(_, slot) if slot == variable);
+    let all = reach([start], usize::MAX, |at| next[at].iter().copied().filter(move |_| !uses(at)));
+    all.into_iter().any(|at| uses(at) && !is_store(&flow.instructions[at]))
 }
 
 /// Whether an instruction may make an object that can be changed.

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use iced_x86::{ConditionCode, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 use rustc_hash::{FxHashMap, FxHashSet};
-use suture_change::paths::reversed;
+use suture_change::paths::{reached, reversed};
 
 use super::{Code, Output};
 use crate::dataflow::{reads, writes};
@@ -205,14 +205,15 @@ impl Definitions {
 
     /// For each instruction, whether one of these can run after it.
     pub(super) fn leading_to(&self, ends: Vec<usize>) -> Vec<bool> {
-        reached(&self.previous, ends, None)
+        reached(&self.previous, ends, |_| true)
     }
 
     /// Whether each call that runs one of `others` also runs the instruction `at`.
     pub(super) fn accompanies(&self, code: &impl Code, at: usize, others: &[usize]) -> bool {
         let sides = [(code.successors(), vec![code.entry()]), (&self.previous[..], code.exits())];
         sides.into_iter().any(|(edges, ends)| {
-            let (through, around) = (reached(edges, vec![at], None), reached(edges, ends, Some(at)));
+            let (through, around) =
+                (reached(edges, vec![at], |_| true), reached(edges, ends, |(from, _)| from != at));
             others.iter().any(|other| *other == at || through[*other] && !around[*other])
         })
     }
@@ -276,15 +277,4 @@ fn copied(code: &impl Code, at: usize) -> Option<Location> {
         (Mnemonic::Mov, OpKind::Memory) => code.slot(at).map(Location::Slot),
         _ => None,
     }
-}
-
-/// For each instruction, whether `edges` lead there from `open` without passing `end`.
-pub(super) fn reached(edges: &[Vec<usize>], mut open: Vec<usize>, end: Option<usize>) -> Vec<bool> {
-    let mut found = vec![false; edges.len()];
-    while let Some(at) = open.pop() {
-        if !std::mem::replace(&mut found[at], true) && Some(at) != end {
-            open.extend(&edges[at]);
-        }
-    }
-    found
 }

@@ -4,9 +4,9 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use iced_x86::OpKind;
-use suture_change::paths::Effect;
+use suture_change::paths::{Effect, reached};
 
-use super::definitions::{Location, reached};
+use super::definitions::Location;
 use super::order::{overwrites_other, reads_other};
 use super::outline::{branches_and_calls, results};
 use super::{Code, FRAME, Formula, Formulas, OPAQUE, content};
@@ -238,7 +238,8 @@ fn is_rejection([old, new]: &mut [Formulas<impl Code>; 2], at: usize, kept: &[us
     branches.into_iter().any(|branch| {
         !conditions.contains(&new.read(branch, Location::Flags)) && {
             let edges = new.code.successors();
-            let sides = edges[branch].iter().map(|next| reached(edges, vec![*next], Some(branch)));
+            let sides =
+                edges[branch].iter().map(|next| reached(edges, vec![*next], |(from, _)| from != branch));
             let (own, other): (Vec<_>, Vec<_>) = sides.partition(|side| side[at]);
             own.iter().zip(&other).any(|(own, other)| {
                 results_of(own) != results_of(other) || work.iter().any(|at| other[*at] && !own[*at])

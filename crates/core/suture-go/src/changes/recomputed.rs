@@ -3,8 +3,12 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
+use suture_change::paths::nearest;
+use suture_delta::old_state::uncompared;
 use suture_diff::formulas::{Formulas, Members, Role, Store, changed_calls};
-use suture_flow::{Action, Body, Change, Effect, Keeper, PASSED, Place, Program as _, Search, reach, roots};
+use suture_flow::{
+    Action, Body, Change, Effect, Keeper, PASSED, Place, Program as _, Search, Site, reach, roots,
+};
 
 use super::copies::{self, written};
 use super::edits::{Edit, Edits};
@@ -39,6 +43,8 @@ struct Target<'d> {
     base: Option<Place>,
     /// False if a callee can skip the store.
     is_certain: bool,
+    /// The store itself, which may be in a callee.
+    site: Site,
 }
 
 /// The keepers of values that the new version would have computed in another way, or would have reset.
@@ -48,13 +54,17 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     let mut formulas = [0, 1].map(|side| Formulas::new(edits.sides[side].code(edit.ids[side])));
     let calls = changed_calls(&mut formulas);
     let fields = Members::new([0, 1].map(|side| {
-        stores(
-            &edits.sides[side],
-            edit.ids[side],
-            &mut formulas[side],
-            &calls[side],
-            CALLEES_MAX + DELEGATIONS_MAX,
-        )
+        let (analysis, id, calls) = (&edits.sides[side], edit.ids[side], &calls[side]);
+        let all = stores(analysis, id, &mut formulas[side], calls, CALLEES_MAX + DELEGATIONS_MAX);
+        let compared = all.iter().map(|(_, store)| store.detail.site).collect();
+        if let Some(writer) = further_writer(analysis, id, calls, &compared) {
+            old.memo()
+                .doubts
+                .borrow_mut()
+                .entry(function)
+                .or_insert_with(|| uncompared(analysis.name(writer)));
+        }
+        all
     }));
     let (body, mut outputs) = (old.body(function), results(edits, edit, &mut formulas));
     let (mut found, mut pointers) = unset(edits, edit, &fields, &mut formulas);
@@ -162,13 +172,13 @@ fn is_locking((body, decoded): &Lifted<'_>, at: usize) -> bool {
     is_atomic(at) && reach([at], usize::MAX, next).into_iter().any(|step| is_slow_path(body.callee(step)))
 }
 
-fn target<'d>(lifted @ (body, _): &Lifted<'d>, at: usize) -> Option<Target<'d>> {
+fn target<'d>(lifted @ (body, _): &Lifted<'d>, site @ (_, at): Site) -> Option<Target<'d>> {
     let callee = body.callee(at);
     let (sink, base) = match library_write(callee) {
         Some((_, base)) => (Sink::Argument(callee, base), Some(base)),
         None => (written(body, at).filter(|_| !is_locking(lifted, at))?, body.steps[at].base()),
     };
-    Some(Target { sink, base, is_certain: true })
+    Some(Target { sink, base, is_certain: true, site })
 }
 
 /// Those of a function, and those that the callees at `calls` make through their parameters.
@@ -181,7 +191,7 @@ fn stores<'a, 'd>(
 ) -> Vec<(Field, Store<Target<'d>>)> {
     let (lifted, body, mut found) = (analysis.lifted(function), analysis.body(function), Vec::new());
     for at in 0..body.steps.len() {
-        let Some(detail) = target(&lifted, at) else { continue };
+        let Some(detail) = target(&lifted, (function, at)) else { continue };
         let (source, is_call) = (formulas.source(at), body.is(at, Action::Call));
         let address = formulas.address(at);
         let field = if is_call {
@@ -233,6 +243,41 @@ fn stores<'a, 'd>(
         }
     }
     found
+}
+
+/// A function at any depth below `calls` with a store that may last, but isn't among the `compared` ones.
+fn further_writer(
+    analysis: &Analysis<'_, '_>,
+    function: Id,
+    calls: &BTreeSet<usize>,
+    compared: &BTreeSet<Site>,
+) -> Option<Id> {
+    // Each function comes with the parameters that lead to an object which is older than the call.
+    let lasts = |(id, older): (Id, [bool; PASSED.len()]), used| {
+        let (parameters, variables) = roots(analysis, id, used);
+        !variables.is_empty()
+            || PASSED.iter().zip(older).any(|(own, is_older)| is_older && parameters.contains(own))
+    };
+    let callees = |caller @ (id, _), is_chosen: &dyn Fn(usize) -> bool| -> Vec<_> {
+        let body = analysis.body(id);
+        let older =
+            |at: usize| PASSED.map(|own| body.steps[at].reads.contains(&own) && lasts(caller, (at, own)));
+        let chosen =
+            body.all(Action::Call).filter(|at| is_chosen(*at) && !names::is_standard(body.callee(*at)));
+        chosen
+            .filter_map(|at| Some((body.target(at).filter(|id| analysis.is_function(*id))?, older(at))))
+            .collect()
+    };
+    let is_writer = |callee @ (id, _)| {
+        let lifted = analysis.lifted(id);
+        let left_out = (0..lifted.0.steps.len())
+            .filter(|at| !compared.contains(&(id, *at)) && !lifted.0.is(*at, Action::Update));
+        left_out
+            .filter_map(|at| target(&lifted, (id, at)))
+            .any(|own| own.base.is_none_or(|base| lasts(callee, (own.site.1, base))))
+    };
+    let first = callees((function, [true; PASSED.len()]), &|at| calls.contains(&at));
+    nearest(first, is_writer, |caller| callees(caller, &|_| true)).map(|(id, _)| id)
 }
 
 /// Whether a call gets two parameters of its caller, such as an object and a value.
@@ -329,7 +374,7 @@ fn unset(
         old.targets(before).filter(is_gone).chain([before]).any(|id| {
             let was = old.lifted(id);
             (0..was.0.steps.len()).any(|at| {
-                target(&was, at).is_some_and(|other| other.sink == sink)
+                target(&was, (id, at)).is_some_and(|other| other.sink == sink)
                     && !(id == before && formulas[0].member(at).is_some_and(|field| fields.is_set(&field)))
             })
         })

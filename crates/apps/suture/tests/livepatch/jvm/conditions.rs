@@ -165,10 +165,30 @@ fn a_loop_counts_however_it_waits_and_only_until_its_old_threads_have_left() {
     for version in [INSTALLED, "21"] {
         let mut target = start(version, &pair.old, &[]);
         assert_eq!(target.ask("Login"), "15");
-        assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6), "{version}");
+        let applied = pair.operate(&["apply"], &target, &LONG);
+        let remaining = &applied.json["results"][0]["old_code"][0];
+        assert!(applied.exit == Some(6) && remaining["in_loop"] == true, "{version}: {applied:?}");
         assert_eq!(already_run(&pair, &target), "Rules.granted");
         assert_eq!(["Logout", "Login"].map(|line| target.ask(line)), ["15", "7"]);
         assert_eq!(already_run(&pair, &target), "", "{version}");
+    }
+}
+
+const LOGOUT: &str = r"
+// app/Session
+class Session { int rights = 7;
+    int third() { STORE; return rights; }
+    int second(int key) { return key > 2 ? third() : 0; }
+    int first(int key) { return key > 1 ? second(key) : 0; }
+    void logOut(int key) { «|first(key);» System.out.println(rights); } }
+";
+
+#[test]
+fn a_store_beyond_the_compared_callees_is_a_doubt() {
+    for (store, expected) in [("", "none-found"), ("rights = 0", "unknown")] {
+        let report = jars(&format!("{MAIN}{}", LOGOUT.replace("STORE", store)), 8).diff();
+        assert_eq!(report["old_state"], expected, "{report}");
+        assert_eq!(report["notes"].to_string().contains("leads to app.Session.third"), expected == "unknown");
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use iced_x86::{Code, Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
 use rustc_hash::FxHashMap;
+use suture_change::paths::reach;
 use suture_elf::relocations::kind;
 use suture_elf::{BuildKind, Slot};
 
@@ -153,23 +154,17 @@ impl<'d> Index<'d> {
     }
 
     /// The same, as far as `passes` accepts them.
-    pub(super) fn below_where(
-        &self,
-        functions: Vec<EntityId>,
-        passes: &dyn Fn(EntityId) -> bool,
-    ) -> BTreeSet<EntityId> {
+    pub(super) fn below_where(&self, functions: Vec<EntityId>, passes: Filter<'_>) -> BTreeSet<EntityId> {
         closure(&self.forward, functions, passes)
     }
 
     /// The functions and their direct and indirect users, as far as `passes` accepts them.
-    pub(super) fn above(
-        &self,
-        functions: Vec<EntityId>,
-        passes: &dyn Fn(EntityId) -> bool,
-    ) -> BTreeSet<EntityId> {
+    pub(super) fn above(&self, functions: Vec<EntityId>, passes: Filter<'_>) -> BTreeSet<EntityId> {
         closure(&self.backward, functions, passes)
     }
 }
+
+type Filter<'f> = &'f dyn Fn(EntityId) -> bool;
 
 /// Whether a move into the stack pointer does more than leave the frame.
 fn may_load_other_stack(instruction: &Instruction) -> bool {
@@ -199,19 +194,9 @@ fn neighbours(edges: &[(EntityId, EntityId)], id: EntityId) -> impl Iterator<Ite
     edges[first..].iter().take_while(move |(from, _)| *from == id).map(|(_, to)| *to)
 }
 
-fn closure(
-    edges: &[(EntityId, EntityId)],
-    mut open: Vec<EntityId>,
-    passes: &dyn Fn(EntityId) -> bool,
-) -> BTreeSet<EntityId> {
-    let mut found = BTreeSet::new();
-    while let Some(id) = open.pop() {
-        if !found.contains(&id) && passes(id) {
-            found.insert(id);
-            open.extend(neighbours(edges, id));
-        }
-    }
-    found
+fn closure(edges: &[(EntityId, EntityId)], first: Vec<EntityId>, passes: Filter<'_>) -> BTreeSet<EntityId> {
+    let passes = |id: &EntityId| passes(*id);
+    reach(first.into_iter().filter(passes), usize::MAX, |id| neighbours(edges, id).filter(passes))
 }
 
 fn pointers(side: &Side<'_, '_>) -> FxHashMap<EntityId, Vec<u64>> {

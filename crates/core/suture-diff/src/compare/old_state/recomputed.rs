@@ -6,12 +6,15 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use iced_x86::{Mnemonic, Register};
+use suture_change::paths::nearest;
+use suture_delta::old_state::uncompared;
 
 use super::balances::writes_lock;
 use super::code::Function;
 use super::conventions::result_registers;
 use super::elements::{is_looked_up, is_other_member};
 use super::graph::Site;
+use super::index::Target;
 use super::kept::{Exit, Holder, Product, Search};
 use super::outputs::{Sink, Version};
 use super::program::Program;
@@ -41,8 +44,14 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
     let versions = [old, new];
     let mut formulas = Function::both(versions).map(Formulas::new);
     let calls = changed_calls(&mut formulas);
-    let mut members =
-        Members::new([0, 1].map(|side| stores(versions[side], &mut formulas[side], &calls[side])));
+    let mut members = Members::new([0, 1].map(|side| {
+        let (version, calls) = (versions[side], &calls[side]);
+        let follows = |site| calls.contains(&site) && is_compared(version, site);
+        let writes = delegated_writes(version, CALLEES_MAX, &follows);
+        let mut trail = phases.trail.borrow_mut();
+        trail.doubt = trail.doubt.take().or_else(|| doubt(version, calls, &writes));
+        stores(version, &mut formulas[side], writes)
+    }));
     // The way to a thread-local variable depends on how many of them a function uses.
     let is_thread_local = |(.., makers): &Member| makers.contains("__tls_get_addr");
     let is_passed = |((sink, _), ..): &Member| matches!(sink, Sink::Argument(_));
@@ -65,21 +74,55 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
         })
 }
 
-/// Those of a function, of its setters and of the callees at `calls`. [`super::copies`] compares the other parts of printed texts.
+/// Whether the stores of the callee at `site` count.
+fn is_compared(Version { program, function, .. }: Version<'_, '_>, site: Site) -> bool {
+    program.local_callee(function, site).is_some_and(|id| !library::only_manages_memory(&program.name(id)))
+}
+
+/// Names a function at any depth below `calls` with a store that may last, but isn't among the `compared` ones.
+fn doubt(version: Version<'_, '_>, calls: &BTreeSet<Site>, compared: &[Write]) -> Option<String> {
+    let (program, compared): (_, BTreeSet<_>) =
+        (version.program, compared.iter().filter_map(|write| write.callees.last().copied()).collect());
+    // Each function comes with the arguments that lead to an object which is older than the call.
+    let lasts = |older: [bool; 6], pointer: &[Source]| {
+        program.variable_behind(pointer).is_some()
+            || pointer
+                .iter()
+                .any(|own| matches!(*own, Source::Argument(at) | Source::InArgument(at) if older[at]))
+    };
+    let callees = |(function, older), is_chosen: &dyn Fn(Site) -> bool| -> Vec<_> {
+        let values = program.values(function);
+        let chosen = values
+            .calls
+            .iter()
+            .filter(|(at, _)| is_chosen(**at) && is_compared(Version { function, ..version }, **at));
+        let all = chosen.filter_map(|(at, call)| Some((program.local_callee(function, *at)?, call)));
+        all.filter(|(id, _)| program.returns(Target::Local(*id)))
+            .map(|(id, call)| (id, call.arguments.each_ref().map(|value| lasts(older, value))))
+            .collect()
+    };
+    let is_writer = |(id, older)| {
+        let is_left_out = |site| !compared.contains(&(id, site)) && !is_side_effect(program, id, site);
+        program
+            .values(id)
+            .stores
+            .iter()
+            .any(|own| lasts(older, &own.base) && !own.is_update() && is_left_out(own.site))
+    };
+    let first = callees((version.function, [true; 6]), &|site| calls.contains(&site));
+    nearest(first, is_writer, |caller| callees(caller, &|_| true))
+        .map(|(id, _)| uncompared(&program.name(id)))
+}
+
+/// Describes the writes of a function. [`super::copies`] compares the other parts of printed texts.
 fn stores<'a, 'd>(
     version: Version<'a, 'd>,
     formulas: &mut Formulas<Function<'a, 'd>>,
-    calls: &BTreeSet<Site>,
+    all: Vec<Write>,
 ) -> Vec<(Member, Store<Rc<Write>>)> {
     let (mut found, mut callees) = (Vec::new(), Callees::default());
     let Version { program, function, .. } = version;
-    let follows = |site| {
-        calls.contains(&site)
-            && program
-                .local_callee(function, site)
-                .is_some_and(|id| !library::only_manages_memory(&program.name(id)))
-    };
-    for write in delegated_writes(version, CALLEES_MAX, &follows).into_iter().map(Rc::new) {
+    for write in all.into_iter().map(Rc::new) {
         let Some((object, bytes)) = write.place(version) else { continue };
         // The pointer of a loop may begin at any element.
         let skipped = write.stride(version).map_or(0, |stride| bytes.start - bytes.start % stride);
