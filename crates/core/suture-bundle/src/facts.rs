@@ -138,6 +138,8 @@ impl Facts {
             )
         });
         let warnings = report.already_run.iter().map(AlreadyRun::warning).chain(in_loops);
+        let lasts =
+            |run: &&AlreadyRun| !meta.kind.classes().is_some_and(|own| own.is_only_in_loops(&run.function));
         let size_of = |of: &dyn Fn(SectionKind) -> bool| -> u64 {
             delta.sections.iter().filter(|section| of(section.kind)).map(|section| section.size).sum()
         };
@@ -163,7 +165,7 @@ impl Facts {
             code_bytes: size_of(&|kind| kind == SectionKind::Text),
             memory_bytes: size_of(&|kind| kind != SectionKind::Template),
             notes: warnings.chain(report.notes.clone()).collect(),
-            already_run: report.already_run.iter().map(AlreadyRun::warning).collect(),
+            already_run: report.already_run.iter().filter(lasts).map(AlreadyRun::warning).collect(),
             doubt: report.doubt(),
             marks: Marks {
                 groups: report.marked.clone(),

@@ -65,7 +65,7 @@ pub(crate) fn describe_conditions(
     for group in conditions.chunk_by(|one, next| one.function == next.function) {
         let is_result = |own: &&Condition| !own.refuses && !matches!(own.facts[..], [Fact::Reflected(_)]);
         if let Some(Condition { function, why, .. }) =
-            group.iter().filter(is_result).min_by_key(|condition| condition.why.len())
+            group.iter().filter(is_result).min_by_key(|own| (own.is_in_loop(), own.why.len()))
         {
             report.already_run.push(AlreadyRun::new(function, why));
         }

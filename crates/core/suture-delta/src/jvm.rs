@@ -27,6 +27,21 @@ pub struct Condition {
     pub refuses: bool,
 }
 
+impl Condition {
+    /// Whether it leaves a JVM unprotected only until some threads have left a loop.
+    pub fn is_in_loop(&self) -> bool {
+        !self.refuses && self.facts.iter().any(|fact| matches!(fact, Fact::Running(..)))
+    }
+}
+
+impl Classes {
+    /// Whether only loops keep the old results of a member.
+    pub fn is_only_in_loops(&self, function: &str) -> bool {
+        let all = || self.conditions.iter().filter(|own| !own.refuses && own.function == function);
+        all().next().is_some() && all().all(Condition::is_in_loop)
+    }
+}
+
 /// A fact about a JVM. Classes have names such as `org/example/Gate`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -45,12 +45,10 @@ impl Record {
         } else {
             patch.conditions.iter().filter(|condition| !condition.refuses).map(Some).collect()
         };
-        let is_loop =
-            |own: &Condition| !own.refuses && own.facts.iter().any(|fact| matches!(fact, Fact::Running(..)));
-        held.sort_by_key(|condition| condition.map(|own| (&own.function, is_loop(own), own.why.len())));
+        held.sort_by_key(|condition| condition.map(|own| (&own.function, own.is_in_loop(), own.why.len())));
         held.dedup_by_key(|condition| condition.map(|condition| &condition.function));
         let described = |own: &Condition| {
-            let kind = if is_loop(own) { OldCode::InLoop } else { OldCode::Results };
+            let kind = if own.is_in_loop() { OldCode::InLoop } else { OldCode::Results };
             kind(own.function.clone(), own.why.clone())
         };
         held.into_iter()

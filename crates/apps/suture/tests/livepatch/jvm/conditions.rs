@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use suture_delta::format;
+
 use super::{INSTALLED, OLDEST, done, jars, start};
 use crate::support::{LONG, Pair, Target, run};
 
@@ -162,6 +164,9 @@ class Logout { public String toString() { return Session.ask(0); } }
 fn a_loop_counts_however_it_waits_and_only_until_its_old_threads_have_left() {
     let pair = jars(&format!("{MAIN}{WAITS}"), 8);
     pair.diff();
+    let bytes = std::fs::read(&pair.delta).unwrap();
+    let facts = suture_bundle::Facts::of(&format::read(&bytes).unwrap(), &format::id(&bytes), bytes.len());
+    assert!(facts.already_run.is_empty() && facts.notes[0].contains("of a loop"), "{facts:?}");
     for version in [INSTALLED, "21"] {
         let mut target = start(version, &pair.old, &[]);
         assert_eq!(target.ask("Login"), "15");
