@@ -13,9 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::loops::Loop;
 pub use self::search::{nearest, reach, reached};
 
-/// So many nested conditions are compared.
-const LEVELS_MAX: usize = 3;
-
 /// One side of a branch. Its fingerprints are the same in all builds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Condition {
@@ -223,11 +220,9 @@ impl Paths {
     /// The guards of some instructions, followed by the guards of those, and so on.
     fn nested_guards(&self, sites: &[usize]) -> Vec<Vec<Edge>> {
         let (mut targets, mut found) = (self.blocks(sites), Vec::new());
-        while found.len() < LEVELS_MAX {
-            let guards = self.guards(&targets);
-            if guards.is_empty() {
-                break;
-            }
+        while let guards = self.guards(&targets)
+            && !guards.is_empty()
+        {
             targets.extend(guards.iter().map(|(block, _)| *block));
             found.push(guards);
         }

@@ -48,6 +48,9 @@ pub fn uncompared(writer: &str) -> String {
     format!("changes a call that leads to {writer}, whose stores were not compared")
 }
 
+/// The reason for a doubt about a function whose versions were compared only in part.
+pub const TOO_INTRICATE: &str = "computes values in too many steps to compare them";
+
 /// The note with the functions through which an old result goes. They end with its holder.
 pub fn path_note(names: &[&str]) -> String {
     format!("{PATH}{}", names.join(" → "))

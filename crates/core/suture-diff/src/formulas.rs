@@ -10,6 +10,7 @@ mod members;
 mod order;
 mod outline;
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::ops::Range;
@@ -146,6 +147,8 @@ pub struct Formulas<C> {
     addressing: Option<BTreeSet<usize>>,
     paths: Option<Rc<Paths>>,
     depth: u32,
+    /// Whether a value of this function or of a callee was too long to describe.
+    is_cut: Rc<Cell<bool>>,
 }
 
 impl<C: Code> Formulas<C> {
@@ -159,6 +162,7 @@ impl<C: Code> Formulas<C> {
             addressing: None,
             paths: None,
             depth: 0,
+            is_cut: Rc::default(),
         }
     }
 
@@ -167,7 +171,7 @@ impl<C: Code> Formulas<C> {
     pub fn of_callee(&mut self, at: usize, callee: C) -> Self {
         let registers = self.code.possible_arguments(at).into_iter();
         let passed = registers.map(|register| (Location::of(register), self.held(at, register))).collect();
-        Self { passed, ..Self::new(callee) }
+        Self { passed, is_cut: self.is_cut.clone(), ..Self::new(callee) }
     }
 
     /// The value that an instruction writes to its first operand. For a call, it describes the callee and its arguments.
@@ -293,6 +297,7 @@ impl<C: Code> Formulas<C> {
         }
         self.known.insert((at, location), Formula::of(OPAQUE));
         self.depth += 1;
+        self.is_cut.update(|is_cut| is_cut || self.depth > DEPTH_MAX);
         let found = if self.depth > DEPTH_MAX { Formula::of(OPAQUE) } else { self.evaluate(at, location) };
         self.depth -= 1;
         self.known.insert((at, location), found.clone());

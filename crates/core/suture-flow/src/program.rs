@@ -136,6 +136,11 @@ pub trait Program<'d>: Sized {
     /// Where the value arrives that a call sends from a place.
     fn deliveries(&self, site: Site, place: Place) -> Vec<Received>;
 
+    /// Notes why the search for the values of a function is incomplete, unless there is a reason already.
+    fn doubt(&self, function: Id, why: impl FnOnce() -> String) {
+        self.memo().doubts.borrow_mut().entry(function).or_insert_with(why);
+    }
+
     /// Whether the models give a symbol an effect.
     fn has(&self, id: Id, effect: Effect) -> bool {
         self.models().has(effect, self.name(id))

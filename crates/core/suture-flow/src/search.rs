@@ -173,8 +173,8 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
 
     /// Notes that the trail ends in a function, for a reason that follows "makes values that".
     fn give_up(&self, why: &str, function: Id) {
-        let text = || format!("makes values that {why} in {}", self.program.name(function));
-        self.program.memo().doubts.borrow_mut().entry(self.start).or_insert_with(text);
+        self.program
+            .doubt(self.start, || format!("makes values that {why} in {}", self.program.name(function)));
     }
 
     /// The same for a verdict or a number that the rules leave out. Other such values are mostly accepted input.

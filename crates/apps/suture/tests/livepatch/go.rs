@@ -34,7 +34,7 @@ const NEW: &str = "stack=new panic=new preempt=new leaf=1 table=new text=new lit
 
 /// The oldest version, as Debian 12 has it, and the one that the machine has.
 const DEBIAN: &str = "1.19";
-const INSTALLED: &str = "";
+pub(crate) const INSTALLED: &str = "";
 const STRIPPED: &str = "-ldflags='-s -w'";
 
 /// `PATH` with the command `go` of a version first.
@@ -88,7 +88,7 @@ fn cases(version: &str, flags: &str) -> Pair {
 }
 
 /// Builds a program in which each `«old|new»` is a change. The fix brings the packages of `hooks/go`.
-fn changed(version: &str, source: &str, options: &str) -> (Pair, Ran) {
+pub(crate) fn changed(version: &str, source: &str, options: &str) -> (Pair, Ran) {
     let here = tempfile::tempdir().unwrap();
     let ran = build_side(here.path(), version, (source, 1), &format!("--keep . -o own.delta {options}"));
     (Pair::kept(here, "own"), ran)

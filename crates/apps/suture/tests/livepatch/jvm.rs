@@ -36,7 +36,7 @@ fn java(version: &str) -> PathBuf {
 
 /// Makes the jars `app.old.jar` and `app.new.jar` of both sides of each `«…|…»`. Each `// PACKAGE/CLASS` begins a file,
 /// which is a resource if its name has a dot.
-fn jars(source: &str, release: u8) -> Pair {
+pub(crate) fn jars(source: &str, release: u8) -> Pair {
     let inputs = Inputs::new(include_str!("jvm.rs"))
         .program("javac")
         .sources(&root().join("fixtures/jvm/Shell.java"), "");

@@ -7,6 +7,7 @@ mod agent;
 mod all;
 mod assembler;
 mod await_return;
+mod bounds;
 mod busy;
 mod calls;
 mod choices;

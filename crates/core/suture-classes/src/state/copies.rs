@@ -9,7 +9,7 @@ use suture_classfile::opcode::{
 };
 use suture_classfile::{Instruction, shown};
 use suture_delta::jvm::Fact;
-use suture_delta::old_state::{doubt_note, uncompared};
+use suture_delta::old_state::{TOO_INTRICATE, doubt_note, uncompared};
 
 use super::conditions;
 use super::flow::Flow;
@@ -58,6 +58,9 @@ pub(super) fn check(program: &Program<'_>, findings: &mut Findings<'_>) {
                 &names::member(method[0], method[1]),
                 &format!("has left old values in {}", names::member(class, name)),
             );
+        }
+        if program.is_cut.take() {
+            findings.notes.insert(doubt_note(&names::member(method[0], method[1]), TOO_INTRICATE));
         }
     }
 }

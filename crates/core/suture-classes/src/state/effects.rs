@@ -17,6 +17,9 @@ use crate::names::{self, CONSTRUCTOR};
 
 /// How many calls deep the effects of an added or removed call are read. Names decide below that.
 const CALLEE_DEPTH: u8 = 3;
+/// The methods of a cache.
+pub(super) const LOOKUPS: [&str; 4] = ["get", "getIfPresent", "contains", "containsKey"];
+pub(super) const INSERTIONS: [&str; 3] = ["put", "putIfAbsent", "add"];
 
 /// How an instruction differs between the jars.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,6 +50,8 @@ pub(super) struct Effects<'p> {
     /// Whether it may throw for other input than before.
     pub(super) changes_check: bool,
     pub(super) writes: BTreeSet<Location<'p>>,
+    /// Whether a changed argument may go to a callee that is too deep to read.
+    pub(super) is_cut: bool,
     /// The changed methods that they stem from.
     pub(super) causes: BTreeSet<Cause<'p>>,
 }
@@ -126,7 +131,8 @@ impl<'a, 'p> Analysis<'a, 'p> {
     pub(super) fn all_effects(&self, side: Side, flow: &Flow<'_>, depth: u8) -> Effects<'p> {
         let trace = self.trace(side, flow, vec![Change::Operands; flow.instructions.len()], depth);
         let writes = trace.writes.iter().filter(|(place, location)| !trace.fills_cache(*place, *location));
-        Effects { writes: writes.map(|(_, location)| *location).collect(), ..Effects::default() }
+        let writes = writes.map(|(_, location)| *location).collect();
+        Effects { writes, is_cut: trace.effects.is_cut, ..Effects::default() }
     }
 
     fn callee(&self, key @ (side, method, depth): Callee<'p>) -> Option<Rc<Effects<'p>>> {
@@ -234,9 +240,15 @@ impl<'p> Trace<'_, 'p> {
         self.values.extend(changes_result.then_some(place));
         self.results.extend(changes_result.then_some(place));
         if self.changes[place] != Change::None {
-            let target =
-                analysis.program.declaration(self.side, method).filter(|_| self.depth < CALLEE_DEPTH);
+            let declared = analysis.program.declaration(self.side, method);
+            let target = declared.filter(|_| self.depth < CALLEE_DEPTH);
             let known = target.and_then(|target| analysis.callee((self.side, target, self.depth + 1)));
+            let is_passed = |sources: &Sources| match self.depth {
+                0 => self.differs(arguments, sources),
+                _ => sources.iter().any(|node| *node >= self.flow.instructions.len()),
+            };
+            self.effects.is_cut |= known.as_ref().map_or(declared != target, |own| own.is_cut)
+                && self.flow.operands[arguments].iter().skip((opcode != INVOKESTATIC).into()).any(is_passed);
             let mut writes = known.as_ref().map(|effects| effects.writes.clone()).unwrap_or_default();
             if known.is_none() || method.name == CONSTRUCTOR && self.is_fresh(arguments) {
                 let slot = idioms::changed_argument(opcode, method).filter(|_| method.owner != names::OBJECT);
@@ -330,13 +342,9 @@ impl<'p> Trace<'_, 'p> {
                     || self.changes[*place] == Change::Operands
                         && matches!(flow.instructions[*place], Instruction::Jump(..))
             };
-            for lookup in flow
-                .operand(*branch, 0)
-                .into_iter()
-                .filter(|node| calls(*node, &["get", "getIfPresent", "contains", "containsKey"]))
-            {
+            for lookup in flow.operand(*branch, 0).into_iter().filter(|node| calls(*node, &LOOKUPS)) {
                 let after_check = places.clone().skip_while(|place| !is_check(place));
-                for store in after_check.filter(|place| calls(*place, &["put", "putIfAbsent", "add"])) {
+                for store in after_check.filter(|place| calls(*place, &INSERTIONS)) {
                     found.extend(&self.locations(lookup, 0) & &self.locations(store, 0));
                 }
             }

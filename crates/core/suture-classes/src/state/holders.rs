@@ -50,6 +50,8 @@ pub(super) fn unjudged<'p>(
     };
     if trace.writes.iter().any(is_stored) {
         Some("may be stored")
+    } else if depth > 0 && trace.effects.is_cut {
+        Some("go to a distant callee")
     } else {
         (trace.effects.changes_result && is_supplier(program, by)).then_some("return to unknown callers")
     }

@@ -61,7 +61,7 @@ impl Walk<'_, '_> {
                 .skip(*node)
                 .any(|later| matches!(later, Instruction::Jump(_, target) if target <= node))
         };
-
+        self.program.is_cut.update(|is_cut| is_cut || depth > DEPTH_MAX);
         if depth > DEPTH_MAX
             || nodes.len() > 1 && flow.indexes().any(|index| nodes.contains(&index) && is_repeated(&index))
         {

@@ -1,6 +1,6 @@
 //! Finds the declarations and the users of the members of both jars.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
@@ -30,6 +30,8 @@ pub(super) struct Program<'p> {
     uses: HashMap<&'p str, Vec<(Id<'p>, u8, &'p Member)>>,
     /// The types that another type of the new jar extends.
     supertypes: HashSet<&'p str>,
+    /// Whether a value was too long to describe, since this was last taken.
+    pub(super) is_cut: Cell<bool>,
     lineages: RefCell<HashMap<(Side, &'p str), Lineage<'p>>>,
     flows: RefCell<HashMap<(Side, Id<'p>), Rc<Flow<'p>>>>,
 }
@@ -60,7 +62,14 @@ impl<'p> Program<'p> {
         }
         let supertypes =
             versions.new.values().flat_map(|class| class.supertypes()).map(String::as_str).collect();
-        Self { versions, uses, supertypes, lineages: RefCell::default(), flows: RefCell::default() }
+        Self {
+            versions,
+            uses,
+            supertypes,
+            is_cut: Cell::new(false),
+            lineages: RefCell::default(),
+            flows: RefCell::default(),
+        }
     }
 
     pub(super) fn classes(&self, side: Side) -> &'p Classes {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use suture_change::paths::nearest;
 use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{GETFIELD, GETSTATIC, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Instruction, Method, shown};
@@ -10,7 +11,7 @@ use suture_delta::jvm::Fact;
 use suture_delta::old_state::doubt_note;
 
 use super::copies::is_recycled;
-use super::effects::{Analysis, Cause, Change, Effects, Root, Trace};
+use super::effects::{Analysis, Cause, Change, Effects, INSERTIONS, LOOKUPS, Root, Trace};
 use super::flow::Flow;
 use super::holders::{holders_of, is_setting, is_setup, unjudged};
 use super::null_fields::{dereferenced, is_first_set_by};
@@ -152,7 +153,9 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
             let changes_values = changes_result || !effects.writes.is_empty();
             let writers = effects.causes.iter().filter(|_| changes_values && !changes_result);
             let writers: Vec<_> = writers.map(|cause| cause.method).collect();
-            if (changes_values || effects.changes_check && depth < CHECK_DEPTH)
+            if !changes_values && effects.changes_check && depth >= CHECK_DEPTH {
+                search.doubt_caches(program, method, &effects);
+            } else if (changes_values || effects.changes_check)
                 && analysis
                     .changed
                     .entry(key(method[0], method[1]))
@@ -456,6 +459,26 @@ impl<'p> Search<'p> {
         });
         effects.causes = passed.collect();
         effects
+    }
+
+    /// Notes a caller at any distance whose cache may skip a changed check.
+    fn doubt_caches(&mut self, program: &Program<'p>, method: Id<'p>, effects: &Effects<'p>) {
+        let calls = |id, names: &[&str]| {
+            let code = program.method(Side::New, id).and_then(|own| own.code.as_ref());
+            code.into_iter().flat_map(names::uses).any(|(_, used)| names.contains(&&*used.name))
+        };
+        let may_cache = |id| calls(id, &LOOKUPS) && calls(id, &INSERTIONS) || calls(id, &["computeIfAbsent"]);
+        let above = |id| Vec::from_iter(callers(program, id));
+        for cause in &effects.causes {
+            if !self.doubts.contains_key(&cause.method)
+                && let Some([class, name, _]) = nearest(above(method), may_cache, above)
+            {
+                self.doubts.insert(
+                    cause.method,
+                    format!("has a check that a cache in {} may skip", names::member(class, name)),
+                );
+            }
+        }
     }
 
     fn note_readers(&mut self, program: &Program<'p>, trace: &Trace<'_, 'p>, reader: Id<'p>) {

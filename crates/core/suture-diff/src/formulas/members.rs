@@ -43,8 +43,8 @@ pub struct Store<T> {
     pub detail: T,
 }
 
-/// The stores of the old and the new version, by member.
-pub struct Members<K, T>(BTreeMap<K, [Vec<Store<T>>; 2]>);
+/// The stores of the old and the new version, by member, and whether any that differ are left out.
+pub struct Members<K, T>(BTreeMap<K, [Vec<Store<T>>; 2]>, bool);
 
 impl<K: Ord, T> Members<K, T> {
     /// The old version comes first.
@@ -55,11 +55,17 @@ impl<K: Ord, T> Members<K, T> {
                 all.entry(member).or_default()[side].push(store);
             }
         }
-        all.retain(|_, [was, _]| {
-            was.len() <= STORES_MAX
-                || was.iter().all(|store| matches!(store.role, Role::Value | Role::Removal))
+        let positions = all.extract_if(.., |_, [was, _]| {
+            was.len() > STORES_MAX
+                && was.iter().any(|store| !matches!(store.role, Role::Value | Role::Removal))
         });
-        Self(all)
+        let differing = positions.filter(|(_, [was, is])| values(was) != values(is)).count();
+        Self(all, differing > 0)
+    }
+
+    /// Whether a bound may hide a difference.
+    pub fn are_cut(&self, versions: &[Formulas<impl Code>; 2]) -> bool {
+        self.1 || versions.iter().any(|own| own.is_cut.get())
     }
 
     /// The old stores that the new version makes with another value, or under other conditions.

@@ -1,12 +1,9 @@
 //! Follows the pointer behind which a value is stored back to the variable or the function that owns the object.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Context, Keeper, Lead, Search};
 use crate::{Action, Body, Effect, Id, PASSED, Phases as _, Place, Program, Site, Use, reach};
-
-/// So many levels of callees may look an object up.
-const CALLEES_MAX: u32 = 2;
 
 impl<'d, P: Program<'d>> Search<'_, P> {
     pub(super) fn find_owner(&mut self, context: &Context, used @ (at, place): Use) {
@@ -94,7 +91,7 @@ impl<'d, P: Program<'d>> Search<'_, P> {
 /// The parameters and the variables that lead to a pointer.
 pub fn roots<'d>(program: &impl Program<'d>, function: Id, used: Use) -> (BTreeSet<Place>, BTreeSet<Id>) {
     let mut variables = BTreeSet::new();
-    (roots_within(program, function, vec![used], &mut variables, CALLEES_MAX), variables)
+    (roots_within(program, function, vec![used], &mut variables, &mut BTreeMap::new()), variables)
 }
 
 fn roots_within<'d>(
@@ -102,7 +99,7 @@ fn roots_within<'d>(
     function: Id,
     uses: Vec<Use>,
     variables: &mut BTreeSet<Id>,
-    levels: u32,
+    callees: &mut BTreeMap<(Id, Place), BTreeSet<Place>>,
 ) -> BTreeSet<Place> {
     let body = program.body(function);
     let origins =
@@ -111,15 +108,20 @@ fn roots_within<'d>(
         let Some(at) = origin else { return origins(Vec::new()) };
         let (step, mut uses) = (&body.steps[at], containers(&body, at, place));
         variables.extend(body.target(at).filter(|id| program.is_variable(*id)));
-        let is_followed =
-            |id: &Id| uses.is_empty() && levels > 0 && program.is_function(*id) && !program.is_library(*id);
+        let is_followed = |id: &Id| uses.is_empty() && program.is_function(*id) && !program.is_library(*id);
         if step.action != Action::Call {
             let summand = step.reads.first().copied().filter(|_| step.lowers().is_some());
             uses.extend(step.base().or(summand).map(|base| (at, base)));
         } else if let Some(callee) = body.target(at).filter(is_followed) {
-            let returns = program.body(callee).all(Action::Return).map(|at| (at, place)).collect();
-            let passed = roots_within(program, callee, returns, variables, levels - 1);
-            uses.extend(passed.into_iter().filter(|place| PASSED.contains(place)).map(|place| (at, place)));
+            if !callees.contains_key(&(callee, place)) {
+                // It may be among its own callees.
+                callees.insert((callee, place), BTreeSet::new());
+                let returns = program.body(callee).all(Action::Return).map(|at| (at, place)).collect();
+                let passed = roots_within(program, callee, returns, variables, callees);
+                callees.insert((callee, place), passed);
+            }
+            let passed = callees[&(callee, place)].iter().filter(|place| PASSED.contains(place));
+            uses.extend(passed.map(|place| (at, *place)));
         }
         origins(uses)
     });

@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use suture_change::paths::nearest;
-use suture_delta::old_state::uncompared;
+use suture_delta::old_state::{TOO_INTRICATE, uncompared};
 use suture_diff::formulas::{Formulas, Members, Role, Store, changed_calls};
 use suture_flow::{
     Action, Body, Change, Effect, Keeper, PASSED, Place, Program as _, Search, Site, reach, roots,
@@ -58,11 +58,7 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
         let all = stores(analysis, id, &mut formulas[side], calls, CALLEES_MAX + DELEGATIONS_MAX);
         let compared = all.iter().map(|(_, store)| store.detail.site).collect();
         if let Some(writer) = further_writer(analysis, id, calls, &compared) {
-            old.memo()
-                .doubts
-                .borrow_mut()
-                .entry(function)
-                .or_insert_with(|| uncompared(analysis.name(writer)));
+            old.doubt(function, || uncompared(analysis.name(writer)));
         }
         all
     }));
@@ -107,6 +103,9 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
     found.extend(pointers.iter().filter_map(|pointer| copies::serving_owner(old, function, *pointer)));
     found.extend(Search::owners(old, function, &pointers));
     found.extend(old.keepers(function, &outputs));
+    if fields.are_cut(&formulas) {
+        old.doubt(function, || TOO_INTRICATE.to_owned());
+    }
     found
 }
 

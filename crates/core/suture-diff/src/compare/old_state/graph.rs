@@ -16,7 +16,6 @@ pub(super) type Site = usize;
 
 /// Separates the offsets from `rbp` from those from `rsp`.
 const FROM_RBP: i64 = 1 << 40;
-const CASES_MAX: u64 = 1024;
 const PRODUCER_DISTANCE_MAX: usize = 32;
 
 pub(super) struct Graph<'d> {
@@ -130,8 +129,7 @@ impl<'d> Graph<'d> {
     fn cases(&self, side: &Side<'_, '_>, position: Site) -> Vec<Site> {
         let (jump, before) = (&self.code[position], &self.code[position.saturating_sub(1)]);
         let read = |table: u64, width: u64| -> Vec<Site> {
-            let count =
-                side.next_boundary(table).map_or(CASES_MAX, |end| (end - table) / width).min(CASES_MAX);
+            let count = side.next_boundary(table).map_or(u32::MAX.into(), |end| (end - table) / width);
             let case = |number: u64| {
                 let entry = table.checked_add(number * width)?;
                 self.at(if width == 8 {

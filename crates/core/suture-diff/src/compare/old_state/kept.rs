@@ -73,8 +73,7 @@ impl<'a, 'd> Search<'a, 'd> {
 
     /// Notes that the trail ends in a function, for a reason that follows "makes values that".
     fn give_up(&self, why: &str, function: EntityId) {
-        let text = || format!("makes values that {why} in {}", self.program.name(function));
-        self.phases.trail.borrow_mut().doubt.get_or_insert_with(text);
+        self.phases.doubt(|| format!("makes values that {why} in {}", self.program.name(function)));
     }
 
     /// Notes a loop whose frames keep the value. The search goes on unless the value outlasts them.
@@ -134,8 +133,7 @@ impl<'a, 'd> Search<'a, 'd> {
         {
             return Some(Holder::Unknown);
         }
-        let is_hidden = indirect.peek().is_none() && callbacks::is_callback(program, function);
-        if (is_hidden || program.is_exported(function))
+        if (callbacks::is_callback(program, function) || program.is_exported(function))
             && self.phases.of(function, Paths::All) != Some(Phase::Main)
         {
             self.give_up("return to unknown callers", function);
@@ -187,6 +185,8 @@ impl<'a, 'd> Search<'a, 'd> {
                     return Some(Holder::Variable(variable));
                 }
                 self.give_up("may be stored at startup", function);
+            } else if product == Product::Setting {
+                self.give_up("a request has stored", function);
             }
         }
         if self.lasts_in(function, product) {
@@ -294,6 +294,9 @@ impl<'a, 'd> Search<'a, 'd> {
             .iter()
             .filter(|(site, _)| product != Product::Answer && **site != origin && after[**site])
         {
+            if call.pushed.iter().flatten().any(is_it) {
+                self.give_up("are passed on the stack", function);
+            }
             for number in (0..call.arguments.len()).filter(|number| call.arguments[*number].iter().any(is_it))
             {
                 let is_looped = |sites: &BTreeSet<Site>| sites.contains(site) && !sites.contains(&origin);
@@ -306,8 +309,8 @@ impl<'a, 'd> Search<'a, 'd> {
                 }
                 let is_unknown = program.graph(function).calls.get(site) == Some(&None)
                     || program.is_foreign(program.callee(function, *site));
-                if is_unknown {
-                    self.give_up("go to an unknown callee", function);
+                if is_unknown || Escape::new(program).of_argument(function, *site, number, 0) {
+                    self.give_up("go to an unknown or distant callee", function);
                 }
                 if program.callee(function, *site) == "pthread_create" && number == 3
                     || self.phases.at(function, *site, Paths::All) == Some(Phase::Main)

@@ -69,6 +69,11 @@ impl<'a, 'd> Phases<'a, 'd> {
         }
     }
 
+    /// Notes why a search is incomplete, unless there is a reason already.
+    pub(super) fn doubt(&self, why: impl FnOnce() -> String) {
+        self.trail.borrow_mut().doubt.get_or_insert_with(why);
+    }
+
     /// The phase of a function, if it runs early.
     pub(super) fn of(&self, function: EntityId, paths: Paths) -> Option<Phase> {
         self.of_function(function, paths, 0)
@@ -85,6 +90,7 @@ impl<'a, 'd> Phases<'a, 'd> {
 
     fn of_function(&self, function: EntityId, paths: Paths, depth: u32) -> Option<Phase> {
         if depth > DEPTH_MAX {
+            self.doubt(|| "has too long a chain of callers to tell whether it runs at startup".to_owned());
             return None;
         }
         self.known.get((function, paths), || {

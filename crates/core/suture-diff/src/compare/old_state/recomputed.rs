@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use iced_x86::{Mnemonic, Register};
 use suture_change::paths::nearest;
-use suture_delta::old_state::uncompared;
+use suture_delta::old_state::{TOO_INTRICATE, uncompared};
 
 use super::balances::writes_lock;
 use super::code::Function;
@@ -62,7 +62,7 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
                 && (was.1, was.2) == (is.1, is.2)
                 && old.program.has_own_convention(old.function)
     });
-    replaced(change, all, &members, &mut formulas)
+    let found = replaced(change, all, &members, &mut formulas)
         .or_else(|| unset(change, all, &members, &mut formulas))
         .or_else(|| {
             result_registers(old.program, old.function).iter().find(|register| {
@@ -71,7 +71,11 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
                 before.iter().any(|was| was.is_lost(&after))
             })?;
             Search::for_default(phases).of_exit(old.function, Exit::Result, Product::Setting, 0)
-        })
+        });
+    if members.are_cut(&formulas) {
+        phases.doubt(|| TOO_INTRICATE.to_owned());
+    }
+    found
 }
 
 /// Whether the stores of the callee at `site` count.

@@ -20,10 +20,6 @@ use crate::referent;
 use crate::side::Side;
 
 pub(super) const SOURCES_MAX: usize = 16;
-const PUSHED_MAX: usize = 16;
-/// How often the function is traced again because a slot got another value.
-const PASSES_MAX: usize = 3;
-const LITERAL_LEN_MAX: u64 = 256;
 /// The numbers of the argument registers, and of those that a call preserves (psABI x86-64, 3.2.1).
 const ARGUMENTS: [usize; 6] = [7, 6, 2, 1, 8, 9];
 const PRESERVED: [usize; 7] = [3, 4, 5, 12, 13, 14, 15];
@@ -128,18 +124,17 @@ impl Tracer<'_, '_, '_> {
             ways_in[*site] += 1;
         }
         open[graph.entry] = true;
-        for _ in 0..PASSES_MAX {
+        loop {
             let slots = self.slots.clone();
             // Sweeping in the order of the code merges the paths of a loop before it is traced again.
             while let Some(first) = open.iter().position(|is_open| *is_open) {
                 self.sweep(first, &mut before, &mut open, &ways_in);
             }
             if slots == self.slots {
-                break;
+                return before;
             }
             open = (0..graph.code.len()).map(|site| self.graph.slot(site).is_some()).collect();
         }
-        before
     }
 
     /// Traces each open instruction from `first` on. Its loops use no iterators, which only release builds inline.
@@ -218,11 +213,11 @@ impl Tracer<'_, '_, '_> {
     /// The arguments of a call that are pushed, or else moved to the top of the frame.
     fn pushed(&self, call: Site) -> Vec<Value> {
         let argument = |slot: i64| {
-            let mut pushes = self.pushes.range(..call).rev().take(PUSHED_MAX);
+            let mut pushes = self.pushes.range(..call).rev();
             let push = pushes.find(|(site, _)| self.graph.depths()[**site] == slot + 8).map(|(_, set)| set);
             self.slots.get(&slot).or(push).map(|set| self.sets[*set as usize].clone())
         };
-        (self.graph.depths()[call]..).step_by(8).take(PUSHED_MAX).map_while(argument).collect()
+        (self.graph.depths()[call]..).step_by(8).map_while(argument).collect()
     }
 
     fn set(&mut self, mut sources: Value) -> Set {
@@ -472,6 +467,6 @@ pub(super) fn literal<'d>(side: &Side<'_, 'd>, address: u64) -> Option<&'d [u8]>
     } else {
         side.area(address).end
     };
-    let bytes = side.build.read(address, end.saturating_sub(address).min(LITERAL_LEN_MAX))?;
+    let bytes = side.build.read(address, end.saturating_sub(address))?;
     bytes.split(|byte| *byte == 0).next()
 }
