@@ -58,7 +58,10 @@ impl Options {
                 None => listed.push(run),
                 Some(known) if known.loops.is_empty() => {}
                 Some(known) if run.loops.is_empty() => *known = run,
-                Some(known) => known.loops.extend(run.loops),
+                Some(known) => {
+                    known.loops.extend(run.loops);
+                    known.holders.extend(run.holders);
+                }
             }
         } else if !notes.iter().any(|note| note.starts_with(&start)) {
             notes.push(format!("{start} which {}", run.why));

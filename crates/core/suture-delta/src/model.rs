@@ -17,8 +17,8 @@ pub use crate::range::Range;
 use crate::report::Report;
 pub use crate::schema::{
     SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_GO,
-    SCHEMA_JVM, SCHEMA_LOOPS, SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST, SCHEMA_OLD_STATE,
-    SCHEMA_ON_LOAD, SCHEMA_OWN_UNWINDER, SCHEMA_SCHEDULER,
+    SCHEMA_HOLDERS, SCHEMA_JVM, SCHEMA_LOOPS, SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST,
+    SCHEMA_OLD_STATE, SCHEMA_ON_LOAD, SCHEMA_OWN_UNWINDER, SCHEMA_SCHEDULER,
 };
 
 /// The changes to one build.
@@ -112,7 +112,9 @@ impl Delta {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
-        if self.meta.report.kept_by_frames().next().is_some() {
+        if self.meta.report.kept_by_frames().any(|run| !run.holders.is_empty()) {
+            SCHEMA_HOLDERS
+        } else if self.meta.report.kept_by_frames().next().is_some() {
             SCHEMA_LOOPS
         } else if self.meta.kind.classes().is_some_and(|classes| classes.on_load().next().is_some()) {
             SCHEMA_ON_LOAD

@@ -84,7 +84,7 @@ impl Report {
         OldState::of(!self.already_run.is_empty(), has_doubt)
     }
 
-    /// The findings that last only as long as some frames.
+    /// The findings that depend on the frames which a switch finds.
     pub fn kept_by_frames(&self) -> impl Iterator<Item = &AlreadyRun> {
         self.already_run.iter().chain(&self.in_loops).filter(|run| !run.loops.is_empty())
     }

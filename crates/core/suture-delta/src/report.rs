@@ -152,17 +152,48 @@ pub struct AlreadyRun {
     /// If any, the results last only while a frame from before the switch is in this code of the old build.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub loops: Vec<Range>,
+    /// If any, `loops` fill these on demand. The results then last for good, unless the switch finds all empty and no frame there.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holders: Vec<Holder>,
 }
 
 impl AlreadyRun {
     /// Results that last as long as the process.
     pub fn new(function: impl Into<String>, why: impl Into<String>) -> Self {
-        Self { function: function.into(), why: why.into(), loops: Vec::new() }
+        Self { function: function.into(), why: why.into(), loops: Vec::new(), holders: Vec::new() }
     }
 
     /// The finding and its consequence, for a reviewer.
     pub fn warning(&self) -> String {
         format!("{} {}, so the patch alone does not protect a running process", self.function, self.why)
+    }
+}
+
+/// A variable that is filled on demand, such as a cache or the guard of a lazy value.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Holder {
+    /// Its addresses in the old build.
+    pub range: Range,
+    /// Its content while it is empty. Zeros follow.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub initial: Vec<u8>,
+    /// Whether it points to a map of Go, whose first word counts its entries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_map: bool,
+}
+
+impl Holder {
+    /// A longer one would prolong the pause in which it is read, in bytes.
+    pub const LEN_MAX: u64 = 64 << 10;
+    /// How far into it the initial content may reach.
+    const INITIAL_LEN_MAX: usize = 256;
+
+    /// `None` if a switch can't read the variable.
+    pub fn new(address: u64, len: u64, initial: &[u8], is_map: bool) -> Option<Self> {
+        let initial = &initial[..initial.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)];
+        let range = Range { start: address, end: address.checked_add(len)? };
+        (address != 0 && (1..=Self::LEN_MAX).contains(&len) && initial.len() <= Self::INITIAL_LEN_MAX)
+            .then(|| Self { range, initial: initial.to_vec(), is_map })
     }
 }
 

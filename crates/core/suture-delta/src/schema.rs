@@ -32,5 +32,7 @@ pub const SCHEMA_OLD_STATE: u32 = 13;
 pub const SCHEMA_ON_LOAD: u32 = 14;
 /// The version of a delta with results that last only as long as the frames in a loop.
 pub const SCHEMA_LOOPS: u32 = 15;
+/// The version of a delta with results that a process lacks if some variables are empty.
+pub const SCHEMA_HOLDERS: u32 = 16;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_LOOPS;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_HOLDERS;

@@ -20,6 +20,6 @@ pub use body::{Body, Origin, Use};
 pub use models::{Effect, Models};
 pub use phases::Phases;
 pub use program::{Keeper, Memo, Program, Received, Root, Runs, Shape, Site};
-pub use search::{Change, Search, Start, roots};
+pub use search::{Change, Search, Start, is_filled_on_demand, roots};
 pub use step::{Action, CLOSURE, Id, Operator, PASSED, Place, Step};
 pub use suture_change::paths::reach;

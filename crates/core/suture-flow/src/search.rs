@@ -9,7 +9,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use rustc_hash::FxHashSet;
 
-pub use self::owners::roots;
+pub use self::owners::{is_filled_on_demand, roots};
 use crate::{Action, Body, Effect, Id, Keeper, Operator, Origin, Phases as _, Place, Program, Site, Use};
 
 /// How much of a value a fix changes. It decides which places count.

@@ -249,8 +249,11 @@ fn record(
 
 fn loops(order: &Order<'_>, table: u64) -> Loops {
     let mut findings: Vec<_> = order.delta.meta.report.kept_by_frames().cloned().collect();
-    for code in findings.iter_mut().flat_map(|finding| &mut finding.loops) {
-        (code.start, code.end) = (code.start.wrapping_add(order.bias), code.end.wrapping_add(order.bias));
+    for finding in &mut findings {
+        for own in finding.loops.iter_mut().chain(finding.holders.iter_mut().map(|holder| &mut holder.range))
+        {
+            (own.start, own.end) = (own.start.wrapping_add(order.bias), own.end.wrapping_add(order.bias));
+        }
     }
     Loops { table, findings }
 }

@@ -5,11 +5,14 @@
 //! the same place looks alike, so the answer errs towards an old frame.
 //!
 //! The frames of Go move, so each is known only by its goroutine. They are listed just after the stop.
+//!
+//! A finding with holders gets an entry if one of those has content. Each of its entries stays for good, because a frame
+//! may store an old result before it ends.
 
 use std::collections::BTreeSet;
 
 use suture_delta::model::Range;
-use suture_delta::report::AlreadyRun;
+use suture_delta::report::{AlreadyRun, Holder};
 
 use crate::image::{FRAMES_MAX, Loops, Record};
 use crate::memory::Memory;
@@ -57,6 +60,13 @@ impl Loops {
         }
     }
 
+    /// Adds the findings with a holder that is not empty. The frames must have been listed before.
+    pub fn note_holders(&self, memory: &dyn Memory, found: &mut OldFrames) {
+        let filled =
+            (0..).zip(&self.findings).filter(|(_, own)| !own.holders.iter().all(|own| is_empty(own, memory)));
+        found.frames.extend(filled.map(|(index, _)| [0, 0, index, 0]));
+    }
+
     /// Fills the table. It must precede the switch. Ids of threads mean the same wherever `numbering` is the same.
     pub fn write(&self, found: &OldFrames, numbering: u64) -> Write {
         let mut words = vec![0, numbering];
@@ -74,21 +84,25 @@ impl Loops {
         numbering: u64,
         has_thread: &dyn Fn(u64) -> bool,
     ) -> Vec<&AlreadyRun> {
-        let live = self.read(memory).map(|(earlier, frames)| {
+        let listed = self.read(memory);
+        let live = listed.as_ref().map(|(earlier, frames)| {
             // The stack of a thread that has ended may be unmapped, or belong to the next one.
-            let is_live = |&[slot, pc, _, thread]: &[u64; 4]| {
-                memory.read_u64(slot).ok() == Some(pc) && (earlier != numbering || has_thread(thread))
+            let is_live = |&&[slot, pc, _, thread]: &&[u64; 4]| {
+                memory.read_u64(slot).ok() == Some(pc) && (*earlier != numbering || has_thread(thread))
             };
-            frames.into_iter().filter(is_live).map(|[.., index, _]| index).collect()
+            frames.iter().filter(is_live).map(|[.., index, _]| *index).collect()
         });
-        self.chosen(live.as_ref())
+        self.chosen(live.as_ref(), listed.as_ref().map(|(_, frames)| frames))
     }
 
     /// The same for Go. `now` has the frames that are there. If the table lacks some, each of those counts.
     pub fn remaining_of(&self, memory: &dyn Memory, now: &OldFrames) -> Vec<&AlreadyRun> {
         let listed = self.read(memory).map(|(_, frames)| frames);
         let old = now.frames.iter().filter(|frame| listed.as_ref().is_none_or(|all| all.contains(*frame)));
-        self.chosen((!now.is_incomplete).then(|| old.map(|[.., index, _]| *index).collect()).as_ref())
+        self.chosen(
+            (!now.is_incomplete).then(|| old.map(|[.., index, _]| *index).collect()).as_ref(),
+            listed.as_ref(),
+        )
     }
 
     /// Adds a goroutine with a frame in this part of the code.
@@ -105,10 +119,29 @@ impl Loops {
         word(1).zip((0..count).map(|number| frame(2 + 4 * number)).collect())
     }
 
-    fn chosen(&self, indexes: Option<&BTreeSet<u64>>) -> Vec<&AlreadyRun> {
-        let all = (0..).zip(&self.findings);
-        all.filter(|(index, _)| indexes.is_none_or(|own| own.contains(index))).map(|(_, own)| own).collect()
+    /// `live` has the indexes of the findings whose frames are still there, and `listed` the whole table.
+    fn chosen(&self, live: Option<&BTreeSet<u64>>, listed: Option<&BTreeSet<[u64; 4]>>) -> Vec<&AlreadyRun> {
+        let lasts = |(index, finding): &(u64, &AlreadyRun)| {
+            if finding.holders.is_empty() {
+                live.is_none_or(|all| all.contains(index))
+            } else {
+                listed.is_none_or(|all| all.iter().any(|[.., own, _]| own == index))
+            }
+        };
+        (0..).zip(&self.findings).filter(lasts).map(|(_, own)| own).collect()
     }
+}
+
+/// False if it can't be read.
+fn is_empty(Holder { range, initial, is_map }: &Holder, memory: &dyn Memory) -> bool {
+    if *is_map {
+        return memory.read_u64(range.start).is_ok_and(|map| map == 0 || memory.read_u64(map) == Ok(0));
+    }
+    let len = range.end.wrapping_sub(range.start);
+    let is_initial = |bytes: Vec<u8>| {
+        bytes.strip_prefix(&initial[..]).is_some_and(|rest| rest.iter().all(|byte| *byte == 0))
+    };
+    (1..=Holder::LEN_MAX).contains(&len) && memory.read_vec(range.start, len).is_ok_and(is_initial)
 }
 
 impl OldFrames {

@@ -269,7 +269,7 @@ impl<'p, 'j> Executor<'p, 'j> {
             if awaited.is_some() {
                 address_space.check_current(target.pid).map_err(StopError::Refused)?;
             }
-            write(target, writer, commit, &census.writes(), all_stopped)
+            write(target, writer, commit, &census.writes(&target.memory), all_stopped)
         };
         let prefault = |writer: &Writer<'_>| prefault(target, writer, commit);
         let can_prefault =

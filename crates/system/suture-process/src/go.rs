@@ -159,10 +159,8 @@ impl TargetProcess {
                 lasting.chain(left.map(|own| &own.name)).chain(variables).map(|name| (name, &former.id)),
             );
         }
-        let describe = |(name, id): (&String, &String)| AlreadyRun {
-            loops: Vec::new(),
-            function: name.clone(),
-            why: format!("may have results of the former patch {id:.12}"),
+        let describe = |(name, id): (&String, &String)| {
+            AlreadyRun::new(name, format!("may have results of the former patch {id:.12}"))
         };
         all.into_iter().map(describe).collect()
     }

@@ -11,6 +11,7 @@ use suture_delta::report::AlreadyRun;
 use suture_livepatch::go::{GoSwitch, Runtime};
 use suture_livepatch::image::{Loops, Record};
 use suture_livepatch::loops::OldFrames;
+use suture_livepatch::memory::Memory;
 use suture_livepatch::outcome::Refusal;
 use suture_livepatch::stack_check::Forbidden;
 use suture_livepatch::switch::Write;
@@ -71,6 +72,7 @@ impl TargetProcess {
                     found.retain(&look());
                 }
             }
+            loops.note_holders(&self.memory, &mut found);
             let Write::Bytes { address, bytes } = loops.write(&found, 0) else { continue };
             // The count comes last. Without it, each goroutine in those loops counts as old.
             let _ = writer::while_running(&self.memory, |writer| {
@@ -131,9 +133,13 @@ impl<'c> Census<'c> {
         Box::new(LoopChecker { census: self, of_sites, of_loops })
     }
 
-    pub(crate) fn writes(&self) -> Vec<Write> {
-        let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
-        self.loops.iter().zip(&*found).map(|(own, found)| own.write(found, self.numbering)).collect()
+    pub(crate) fn writes(&self, memory: &dyn Memory) -> Vec<Write> {
+        let write = |(own, found): (&Loops, &mut OldFrames)| {
+            own.note_holders(memory, found);
+            own.write(found, self.numbering)
+        };
+        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        self.loops.iter().zip(&mut *found).map(write).collect()
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod bounds;
 mod flows;
+mod holders;
 mod hooks;
 mod loops;
 mod mixed;

@@ -127,7 +127,7 @@ fn results_that_stay_in_use_are_found_in_rust() {
 fn a_process_that_has_run_the_fixed_code_is_not_protected() {
     let pair = Pair::build("c/old_state.c", "gcc -O2");
     pair.diff();
-    assert_eq!(pair.inspect()["meta"]["schema"], 13);
+    assert_eq!(pair.inspect()["meta"]["schema"], 16);
     let mut target = pair.start();
     assert_eq!(target.ask("q1"), "9004");
     let applied = pair.operate(&["apply"], &target, &[]);

@@ -71,3 +71,50 @@ fn a_store_beyond_the_compared_callees_is_a_doubt() {
         assert_eq!(report["notes"].to_string().contains(doubt), expected == "unknown");
     }
 }
+
+/// Applies the patch to a process that has used its rights, and to one that hasn't.
+pub(crate) fn only_a_filled_holder_counts(pair: &Pair, start: impl Fn() -> Target, what: &str) {
+    for (first, expected, exit, rights) in [("l", "found", 6, "9"), ("-", "none-found", 0, "5")] {
+        let mut target = start();
+        target.ask(first);
+        let applied = pair.operate(&["apply"], &target, &[]);
+        let result = &applied.json["results"][0];
+        assert!(applied.exit == Some(exit) && result["old_state"] == expected, "{what}: {applied:?}");
+        assert!(result["old_code"][0]["in_loop"].is_null(), "{what}: {applied:?}");
+        // What the new code puts there is no old state.
+        assert_eq!((target.ask("l"), target.is_protected()), (rights.to_owned(), exit == 0), "{what}");
+    }
+}
+
+#[test]
+fn a_cache_or_lazy_value_is_old_state_only_if_it_was_filled() {
+    for holder in ["CACHE", "GUARD", "OWN_GUARD", "ONCE"] {
+        for compiler in ["gcc -O0", "gcc -O2", "clang -O2 -no-pie"] {
+            let command = format!("{compiler} -D{holder}");
+            let pair = Pair::build("c/on_demand.c", &command);
+            assert_eq!(pair.diff()["old_state"], "found", "{command}");
+            only_a_filled_holder_counts(&pair, || pair.start(), &command);
+        }
+    }
+}
+
+#[test]
+fn an_empty_holder_counts_while_an_old_result_is_on_its_way_there() {
+    for holder in ["CACHE", "GUARD"] {
+        let pair = Pair::build("c/on_demand.c", &format!("gcc -O2 -DSLOW -D{holder}"));
+        pair.diff();
+        let mut target = pair.start();
+        assert_eq!(target.ask("l"), "computed");
+        assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6), "{holder}");
+        assert_eq!((target.ask(""), target.is_protected()), ("9".to_owned(), false), "{holder}");
+    }
+}
+
+#[test]
+fn an_empty_cache_hides_no_other_holder() {
+    let pair = Pair::build("c/on_demand.c", "gcc -O2 -DAT_START");
+    pair.diff();
+    let mut target = pair.start();
+    assert_eq!(target.ask("-"), "9");
+    assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
+}

@@ -17,9 +17,8 @@ use crate::names::{self, CONSTRUCTOR};
 
 /// How many calls deep the effects of an added or removed call are read. Names decide below that.
 const CALLEE_DEPTH: u8 = 3;
-/// The methods of a cache.
-pub(super) const LOOKUPS: [&str; 4] = ["get", "getIfPresent", "contains", "containsKey"];
-pub(super) const INSERTIONS: [&str; 3] = ["put", "putIfAbsent", "add"];
+/// The methods that fill a cache.
+const INSERTIONS: [&str; 4] = ["put", "putIfAbsent", "add", "computeIfAbsent"];
 
 /// How an instruction differs between the jars.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -133,6 +132,20 @@ impl<'a, 'p> Analysis<'a, 'p> {
         let writes = trace.writes.iter().filter(|(place, location)| !trace.fills_cache(*place, *location));
         let writes = writes.map(|(_, location)| *location).collect();
         Effects { writes, is_cut: trace.effects.is_cut, ..Effects::default() }
+    }
+
+    /// Whether a hit in a cache lets a method skip a call of one with these names.
+    pub(super) fn has_cache_around(&self, method: Id<'p>, checks: &BTreeSet<&str>) -> bool {
+        let code = self.program.method(Side::New, method).and_then(|own| own.code.as_ref());
+        let inserts =
+            code.into_iter().flat_map(names::uses).any(|(_, used)| INSERTIONS.contains(&&*used.name));
+        let Some(flow) = inserts.then(|| self.program.flow(Side::New, method)).flatten() else {
+            return false;
+        };
+        let mut trace = self.trace(Side::New, &flow, vec![Change::None; flow.instructions.len()], 1);
+        let is_check = |place: &usize| matches!(&flow.instructions[*place], Instruction::Member(INVOKEVIRTUAL.., own) if checks.contains(&*own.name) || own.name == "computeIfAbsent");
+        trace.checks = (0..flow.instructions.len()).filter(is_check).collect();
+        !trace.bypassing_caches().is_empty()
     }
 
     fn callee(&self, key @ (side, method, depth): Callee<'p>) -> Option<Rc<Effects<'p>>> {
@@ -342,7 +355,11 @@ impl<'p> Trace<'_, 'p> {
                     || self.changes[*place] == Change::Operands
                         && matches!(flow.instructions[*place], Instruction::Jump(..))
             };
-            for lookup in flow.operand(*branch, 0).into_iter().filter(|node| calls(*node, &LOOKUPS)) {
+            for lookup in flow
+                .operand(*branch, 0)
+                .into_iter()
+                .filter(|node| calls(*node, &["get", "getIfPresent", "contains", "containsKey"]))
+            {
                 let after_check = places.clone().skip_while(|place| !is_check(place));
                 for store in after_check.filter(|place| calls(*place, &INSERTIONS)) {
                     found.extend(&self.locations(lookup, 0) & &self.locations(store, 0));

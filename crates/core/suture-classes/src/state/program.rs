@@ -1,7 +1,7 @@
 //! Finds the declarations and the users of the members of both jars.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::rc::Rc;
 
 use suture_classfile::access::{PRIVATE, STATIC};
@@ -188,6 +188,13 @@ impl<'p> Program<'p> {
             !self.supertypes.contains(&*class.name)
                 && class.method(&member.name, &member.descriptor).is_some()
         })
+    }
+
+    /// The callers that the old jar has too, also through an added method.
+    pub(super) fn callers(&self, method: Id<'p>) -> BTreeSet<Id<'p>> {
+        let users = self.users(method).into_iter();
+        let users = users.flat_map(|user| if self.is_kept(user.0) { vec![user] } else { self.users(user.0) });
+        users.map(|(user, _)| user).filter(|user| self.is_kept(*user)).collect()
     }
 
     /// The methods of the new jar that use a member, once for each instruction.

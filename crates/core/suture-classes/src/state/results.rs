@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_change::paths::nearest;
+use suture_change::paths::reach;
 use suture_classfile::descriptor::split;
 use suture_classfile::opcode::{GETFIELD, GETSTATIC, PUTFIELD, PUTSTATIC};
 use suture_classfile::{Instruction, Method, shown};
@@ -11,7 +11,7 @@ use suture_delta::jvm::Fact;
 use suture_delta::old_state::doubt_note;
 
 use super::copies::is_recycled;
-use super::effects::{Analysis, Cause, Change, Effects, INSERTIONS, LOOKUPS, Root, Trace};
+use super::effects::{Analysis, Cause, Change, Effects, Root, Trace};
 use super::flow::Flow;
 use super::holders::{holders_of, is_setting, is_setup, unjudged};
 use super::null_fields::{dereferenced, is_first_set_by};
@@ -61,6 +61,8 @@ pub(super) struct Search<'p> {
     unfinished_writes: BTreeSet<Id<'p>>,
     /// The changed methods whose results go where no rule judges them, each with the first reason.
     doubts: BTreeMap<Id<'p>, String>,
+    /// The methods above a changed check that were searched for caches.
+    above_checks: BTreeSet<Id<'p>>,
     /// Whether verdicts were still being passed on in the last round.
     is_exhausted: bool,
     stored: BTreeSet<Stored<'p>>,
@@ -154,7 +156,7 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
             let writers = effects.causes.iter().filter(|_| changes_values && !changes_result);
             let writers: Vec<_> = writers.map(|cause| cause.method).collect();
             if !changes_values && effects.changes_check && depth >= CHECK_DEPTH {
-                search.doubt_caches(program, method, &effects);
+                search.doubt_caches(analysis, (method, &effects));
             } else if (changes_values || effects.changes_check)
                 && analysis
                     .changed
@@ -163,7 +165,7 @@ pub(super) fn follow<'p>(analysis: &mut Analysis<'_, 'p>, mut depths: BTreeMap<I
                     .insert(method, effects.clone())
                     != Some(effects)
             {
-                let callers = callers(program, method);
+                let callers = program.callers(method);
                 let is_followed = above <= CALLER_DEPTH || changes_result && callers.len() <= FEW_CALLERS;
                 let results: Vec<_> = causes.iter().map(|cause| (*cause, method)).collect();
                 takers.push((results, writers, callers.clone()));
@@ -297,14 +299,6 @@ fn privileged_action<'p>(
     let mut effects = effects.clone();
     effects.writes.extend(effects.changes_result.then_some((Root::Parameter(0), None)));
     Some((id(class, class.methods.iter().find(|method| method.name == CONSTRUCTOR)?), effects))
-}
-
-/// The callers that the old jar has too, also through an added method.
-fn callers<'p>(program: &Program<'p>, method: Id<'p>) -> BTreeSet<Id<'p>> {
-    let users = program.users(method).into_iter();
-    let users =
-        users.flat_map(|user| if program.is_kept(user.0) { vec![user] } else { program.users(user.0) });
-    users.map(|(user, _)| user).filter(|user| program.is_kept(*user)).collect()
 }
 
 /// Whether two methods return the same primitive type, so that one may pass on the verdict or the number of the other.
@@ -461,23 +455,19 @@ impl<'p> Search<'p> {
         effects
     }
 
-    /// Notes a caller at any distance whose cache may skip a changed check.
-    fn doubt_caches(&mut self, program: &Program<'p>, method: Id<'p>, effects: &Effects<'p>) {
-        let calls = |id, names: &[&str]| {
-            let code = program.method(Side::New, id).and_then(|own| own.code.as_ref());
-            code.into_iter().flat_map(names::uses).any(|(_, used)| names.contains(&&*used.name))
+    /// Notes a caller at any distance whose cache may skip the changed check of a method.
+    fn doubt_caches(&mut self, analysis: &Analysis<'_, 'p>, (method, effects): (Id<'p>, &Effects<'p>)) {
+        let program = analysis.program;
+        let above = reach([method], usize::MAX, |id| {
+            if self.above_checks.insert(id) { program.callers(id) } else { BTreeSet::new() }
+        });
+        let names = above.iter().map(|id| id[1]).collect();
+        let Some([class, name, _]) = above.iter().find(|id| analysis.has_cache_around(**id, &names)) else {
+            return;
         };
-        let may_cache = |id| calls(id, &LOOKUPS) && calls(id, &INSERTIONS) || calls(id, &["computeIfAbsent"]);
-        let above = |id| Vec::from_iter(callers(program, id));
+        let why = format!("has a check that a cache in {} may skip", names::member(class, name));
         for cause in &effects.causes {
-            if !self.doubts.contains_key(&cause.method)
-                && let Some([class, name, _]) = nearest(above(method), may_cache, above)
-            {
-                self.doubts.insert(
-                    cause.method,
-                    format!("has a check that a cache in {} may skip", names::member(class, name)),
-                );
-            }
+            self.doubts.entry(cause.method).or_insert_with(|| why.clone());
         }
     }
 

@@ -78,7 +78,7 @@ impl OldState {
         if !trail.loops.is_empty() {
             let names: Vec<_> = trail.loops.keys().map(|function| old.name(*function)).collect();
             let why = format!("makes values that a loop of {} carries", listed(&names, 3));
-            let run = AlreadyRun { function: old.name(id), why, loops: trail.code(old) };
+            let run = AlreadyRun { loops: trail.code(old), ..AlreadyRun::new(old.name(id), why) };
             options.list_old_results(run, &mut self.in_loops, &mut self.notes);
         }
     }
@@ -125,11 +125,16 @@ pub(super) fn compare(
     let objects = overwritten.iter().map(|(id, _)| (*id, results::copied(&phases, *id)));
     let suspending = coroutines::suspending(&old);
     for (id, stale) in functions.chain(objects) {
-        let trail = phases.trail.take();
+        let mut trail = phases.trail.take();
         // The patcher doesn't see the frames of a suspended coroutine.
         let unseen = trail.loops.keys().copied().find(|function| suspending.contains(function));
-        let loops = if stale.is_none() && unseen.is_none() { trail.code(&old) } else { Vec::new() };
-        let stale = stale.or_else(|| Some(Stale::served_by(&old.name(trail.serving.or(unseen)?))));
+        let holders = trail.readable(&old).filter(|_| stale.is_none() && unseen.is_none());
+        let (loops, holders) = holders.map(|holders| (trail.code(&old), holders)).unwrap_or_default();
+        let stale = trail
+            .on_demand
+            .take()
+            .or(stale)
+            .or_else(|| Some(Stale::served_by(&old.name(trail.serving.or(unseen)?))));
         if stale.is_none() {
             found.note_trail(&old, id, &trail, options);
         }
@@ -142,7 +147,7 @@ pub(super) fn compare(
         found
             .notes
             .extend(trail.doubt.filter(|_| !loops.is_empty()).map(|why| doubt_note(&old.name(id), &why)));
-        let run = AlreadyRun { function: old.name(id), why, loops };
+        let run = AlreadyRun { function: old.name(id), why, loops, holders };
         options.list_old_results(run, &mut found.already_run, &mut found.notes);
     }
     let unconverted = || edits.iter().filter(|edit| !hooks.convert(edit));

@@ -50,6 +50,9 @@ fn already_run(report: &Report, text: &mut Page) {
     text.heading("a process that has run this code will not be protected");
     for code in &report.already_run {
         text.prose(INDENT, "·", Tone::Bad, &format!("{} {}", brief(&code.function), code.why));
+        if !code.holders.is_empty() {
+            text.prose(2 * INDENT, "unless:", Tone::Faint, "the process has not filled that value or cache");
+        }
         for path in
             report.notes.iter().filter_map(|note| path_in(note)).filter(|path| path[0] == code.function)
         {

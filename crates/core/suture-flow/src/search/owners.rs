@@ -157,6 +157,25 @@ fn captured(body: &Body<'_>, made: usize, offset: u64) -> Option<Use> {
     (!is_local).then_some((at, value))
 }
 
+/// Whether a variable is a map that only gets entries which a lookup has missed.
+pub fn is_filled_on_demand<'d>(program: &impl Program<'d>, variable: Id) -> bool {
+    let mut fills = program.using(variable).flat_map(|user| {
+        let body = program.body(user);
+        let fills = |at: usize, effect| {
+            body.argument(at, effect)
+                .is_some_and(|own| body.makers(at, own).any(|at| body.target(at) == Some(variable)))
+        };
+        let loads = || body.all(Action::Call).any(|call| body.does(call, Effect::Loads));
+        let all =
+            body.all(Action::Call).filter(|at| fills(*at, Effect::Assigns) || fills(*at, Effect::Keeps));
+        all.map(|at| {
+            program.runs(user).later && (is_cache(program, &body, at) || fills(at, Effect::Keeps) && loads())
+        })
+        .collect::<Vec<_>>()
+    });
+    fills.next() == Some(true) && fills.all(|is_missed| is_missed)
+}
+
 /// Whether a function looks into a map of some type, calls another function, and then assigns to the map.
 fn is_cache<'d>(program: &impl Program<'d>, body: &Body<'_>, assignment: usize) -> bool {
     let kind = |at| body.makers(at, PASSED[0]).find_map(|origin| body.target(origin));

@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use suture_delta::go::OldCode;
 use suture_delta::old_state::{doubt_note, path_note};
 use suture_delta::report::AlreadyRun;
-use suture_flow::{Change, Effect, Keeper, Phases as _, Program as _, Root, Search, reach};
+use suture_flow::{
+    Action, Change, Effect, Keeper, PASSED, Phases as _, Program as _, Root, Search, is_filled_on_demand,
+    reach,
+};
 
 use super::edits::{Edit, Edits};
 use super::{copies, recomputed, repairs};
@@ -20,10 +23,12 @@ const PREPARERS: [(&str, &str, &str); 3] = [
     ("regexp.compile", "regexp", "runs when a pattern is compiled"),
 ];
 
-/// Results that last only as long as the frames of some functions.
+/// Results that depend on the frames of some functions.
 pub(crate) struct InLoops {
     pub(crate) run: AlreadyRun,
     pub(crate) functions: BTreeSet<Id>,
+    /// The variables that they fill on demand, each with whether it is a map.
+    pub(crate) holders: Vec<(Id, bool)>,
     /// Whether one of their loops is known to wait for requests.
     pub(crate) serves: bool,
 }
@@ -75,12 +80,22 @@ pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id], has_base: bool) ->
         let others: Vec<_> =
             old.memo().loops.borrow().iter().filter(|own| own.0 == id).map(|own| own.1).collect();
         let carried = || format!("makes values that a loop of {} carries", old.name(others[0]));
-        let functions = keepers.iter().map(|keeper| keeper.id()).chain(others.iter().copied()).collect();
-        let ends =
-            !has_base && !keepers.is_empty() && keepers.iter().all(|own| matches!(own, Keeper::Loop(_)));
+        let shown =
+            why.as_ref().filter(|_| !has_base).and_then(|_| guards(old, id).or_else(|| shown(old, &keepers)));
+        let ends = shown.is_some();
+        let (variables, loops): (Vec<_>, Vec<_>) =
+            shown.into_iter().flatten().partition(|id| old.is_variable(*id));
+        let fillers = variables.iter().flat_map(|id| old.using(*id));
+        let functions = fillers.chain(loops).chain(others.iter().copied()).collect();
+        let holders = variables.into_iter().map(|id| (id, old.type_of(id).starts_with("map["))).collect();
         match why {
             Some(why) if ends => {
-                found.in_loops.push(InLoops { run: AlreadyRun::new(name, why), functions, serves: true });
+                found.in_loops.push(InLoops {
+                    run: AlreadyRun::new(name, why),
+                    functions,
+                    holders,
+                    serves: true,
+                });
             }
             Some(why) => found.lasting.push(AlreadyRun::new(name, why)),
             None if others.is_empty() => {}
@@ -88,6 +103,7 @@ pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id], has_base: bool) ->
             None => found.in_loops.push(InLoops {
                 run: AlreadyRun::new(name, carried()),
                 functions,
+                holders,
                 serves: false,
             }),
         }
@@ -97,6 +113,33 @@ pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id], has_base: bool) ->
     let open = doubts.into_iter().filter(|(name, _)| found.lasting.iter().all(|run| run.function != *name));
     found.notes.extend(open.map(|(name, why)| doubt_note(name, &why)));
     found
+}
+
+/// The functions and variables of these keepers, if a process shows them all.
+fn shown(old: &Analysis<'_, '_>, keepers: &[Keeper]) -> Option<Vec<Id>> {
+    let is_shown = |keeper: &Keeper| match keeper {
+        Keeper::Variable(id) => is_filled_on_demand(old, *id),
+        _ => matches!(keeper, Keeper::Loop(_)),
+    };
+    (!keepers.is_empty() && keepers.iter().all(is_shown))
+        .then(|| keepers.iter().map(|own| own.id()).collect())
+}
+
+/// The variables of type `sync.Once`, if a function runs only under those.
+fn guards(old: &Analysis<'_, '_>, function: Id) -> Option<Vec<Id>> {
+    let (runs, mut all) = (old.runs(function), Vec::new());
+    runs.only_once()?;
+    for root in runs.roots {
+        let Root::Once(user) = root else { return None };
+        let body = old.body(user);
+        let calls = body.all(Action::Call).filter(|at| body.does(*at, Effect::RunsOnce));
+        let origins: Vec<_> = calls.flat_map(|at| body.origins(at, PASSED[0])).collect();
+        origins.first()?;
+        for (origin, _) in origins {
+            all.push(body.target(origin?).filter(|id| old.type_of(*id) == "sync.Once")?);
+        }
+    }
+    Some(all)
 }
 
 /// The removed functions that removed code has stored as values or in interfaces. A process can't count those.

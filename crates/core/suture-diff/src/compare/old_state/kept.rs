@@ -7,6 +7,7 @@ use super::graph::Site;
 use super::loops::{COPY_LEN, Kept, Round, in_older_object};
 use super::phases::{Paths, Phase, Phases};
 use super::program::{Program, Wait};
+use super::results::Stale;
 use super::rounds::carried;
 use super::tracer::SOURCES_MAX;
 use super::values::{Place, Source, Store};
@@ -182,7 +183,10 @@ impl<'a, 'd> Search<'a, 'd> {
                     && (is_element || callbacks::runs_early(self.phases, function));
             if counts || self.phases.at(function, site, Paths::Any).is_some() {
                 if counts || product != Product::Answer || depth <= ANSWER_CALLERS_MAX {
-                    return Some(Holder::Variable(variable));
+                    let Some(region) = self.phases.guard(function, site) else {
+                        return self.phases.holder(variable);
+                    };
+                    return self.on_demand(variable, (function, &region.sites), [region.guard.0]);
                 }
                 self.give_up("may be stored at startup", function);
             } else if product == Product::Setting {
@@ -381,7 +385,7 @@ impl<'a, 'd> Search<'a, 'd> {
         clearing.iter().any(|site| reached[*site]) && !graph.exits.iter().any(|exit| reached[*exit])
     }
 
-    /// The variable of a store, if the function answers from there on a path that doesn't compute the value.
+    /// Notes the variable of a store, if the function answers from there on a path that doesn't compute the value.
     pub(super) fn cache(&self, function: EntityId, origin: Site, store: &Store) -> Option<Holder> {
         let program = self.program;
         let place = store.places().next().or_else(|| self.variable(function, &store.base))?;
@@ -398,7 +402,32 @@ impl<'a, 'd> Search<'a, 'd> {
         };
         let answers = values.returned.iter().any(is_cached) && program.has_result(function)
             || values.tests.iter().any(decides);
-        (answers && graph.can_skip(origin) && values.tests.iter().any(looks_up))
-            .then_some(Holder::Variable(place.0))
+        let tested = values.tests.iter().filter(|test| looks_up(*test)).flat_map(|(_, tested)| tested);
+        let tested: Vec<_> =
+            tested.filter_map(|source| Some(self.variable(function, &[*source])?.0)).collect();
+        (answers && !tested.is_empty() && graph.can_skip(origin)).then_some(())?;
+        // Early code doesn't compute it again.
+        if self.phases.of(function, Paths::All).is_some() {
+            return Some(Holder::Variable(place.0));
+        }
+        let between = graph.reach(origin, &|from, _| from != store.site);
+        self.on_demand(
+            place.0,
+            (function, &(0..between.len()).filter(|site| between[*site]).collect()),
+            tested,
+        )
+    }
+
+    /// Notes a variable that some code fills if the `tested` ones show a miss. The search goes on.
+    fn on_demand(
+        &self,
+        variable: EntityId,
+        code: (EntityId, &BTreeSet<Site>),
+        tested: impl IntoIterator<Item = EntityId>,
+    ) -> Option<Holder> {
+        let mut trail = self.phases.trail.borrow_mut();
+        trail.watch(code, tested.into_iter().chain([variable]));
+        trail.on_demand.get_or_insert_with(|| Stale::kept_in(&self.program.name(variable), variable));
+        None
     }
 }

@@ -11,6 +11,7 @@ use crate::names;
 use crate::side::EntityId;
 
 /// A lazy initialisation within a function.
+#[derive(Clone)]
 pub(super) struct Region {
     pub(super) guard: Place,
     pub(super) sites: BTreeSet<Site>,

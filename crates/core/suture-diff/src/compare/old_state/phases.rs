@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use suture_change::paths::reach;
 use suture_elf::Slot;
 
 use super::async_main;
+use super::callbacks::is_callback;
 use super::graph::Site;
 use super::index::Target;
+use super::kept::Holder;
 use super::lazy::{self, Region};
 use super::library;
 use super::program::{Memo, Program, Wait};
@@ -50,7 +53,7 @@ pub(super) struct Phases<'a, 'd> {
     known: Memo<(EntityId, Paths), Option<Phase>>,
     regions: Memo<EntityId, Rc<[Region]>>,
     awaited: Memo<EntityId, bool>,
-    once: std::cell::OnceCell<BTreeSet<EntityId>>,
+    once: std::cell::OnceCell<BTreeSet<(EntityId, EntityId)>>,
 }
 
 impl<'a, 'd> Phases<'a, 'd> {
@@ -72,6 +75,13 @@ impl<'a, 'd> Phases<'a, 'd> {
     /// Notes why a search is incomplete, unless there is a reason already.
     pub(super) fn doubt(&self, why: impl FnOnce() -> String) {
         self.trail.borrow_mut().doubt.get_or_insert_with(why);
+    }
+
+    /// A variable as a holder, unless it is filled on demand.
+    pub(super) fn holder(&self, variable: EntityId) -> Option<Holder> {
+        let is_other =
+            self.trail.borrow().on_demand.as_ref().is_none_or(|own| !own.variables.contains(&variable));
+        is_other.then_some(Holder::Variable(variable))
     }
 
     /// The phase of a function, if it runs early.
@@ -183,7 +193,7 @@ impl<'a, 'd> Phases<'a, 'd> {
         let linkage = program.side.entity(function).name;
         let may_be_lazy = ["nce", "azy"].iter().any(|part| linkage.contains(part));
         if may_be_lazy && (self.is_live)(function) && self.is_initialiser(function)
-            || self.once.get_or_init(|| self.run_once()).contains(&function)
+            || self.once_guards(function).next().is_some()
         {
             return Some(Phase::FirstUse);
         }
@@ -211,8 +221,13 @@ impl<'a, 'd> Phases<'a, 'd> {
                     .is_some_and(|path| path.contains("call_once<std::sync::") && path.contains("::once::"))
     }
 
-    /// The functions that are passed to `pthread_once` and the like.
-    fn run_once(&self) -> BTreeSet<EntityId> {
+    fn once_guards(&self, function: EntityId) -> impl Iterator<Item = EntityId> {
+        let all = self.once.get_or_init(|| self.run_once());
+        all.range((function, 0)..=(function, EntityId::MAX)).map(|(_, guard)| *guard)
+    }
+
+    /// The functions that are passed to `pthread_once` and the like, each with its guard. One on the heap is like a thread's.
+    fn run_once(&self) -> BTreeSet<(EntityId, EntityId)> {
         let program = self.program;
         let is_once = |name: &str| name.ends_with("once") && library::calls_once(name);
         let mut found = BTreeSet::new();
@@ -222,7 +237,9 @@ impl<'a, 'd> Phases<'a, 'd> {
                     && program.variable_behind(&call.arguments[0]).is_none_or(|guard| (self.is_live)(guard.0))
                     && let Some(Source::Address((function, 0))) = call.arguments[1].first()
                 {
-                    found.insert(*function);
+                    let guard =
+                        if let [Source::Address((id, _))] = call.arguments[0][..] { id } else { THREAD };
+                    found.insert((*function, guard));
                 }
             }
         }
@@ -262,13 +279,38 @@ impl<'a, 'd> Phases<'a, 'd> {
         if inherited.is_some() || paths == Paths::Any && depth > LAZY_DEPTH_MAX {
             return inherited;
         }
-        let guards = |region: &Region| {
-            region.sites.contains(&site)
-                && (region.guard.0 == THREAD || (self.is_live)(region.guard.0))
-                && (paths == Paths::Any || !lazy::may_be_reset(self.program, region.guard))
-        };
         // The code under a guard may be the loop that serves.
-        self.regions(function).iter().any(guards).then(|| self.within(function, site, Phase::FirstUse))?
+        let is_guarded = self.regions(function).iter().any(|region| self.guards(region, site, paths));
+        is_guarded.then(|| self.within(function, site, Phase::FirstUse))?
+    }
+
+    fn guards(&self, region: &Region, site: Site, paths: Paths) -> bool {
+        region.sites.contains(&site)
+            && (region.guard.0 == THREAD || (self.is_live)(region.guard.0))
+            && (paths == Paths::Any || !lazy::may_be_reset(self.program, region.guard))
+    }
+
+    /// The lazy initialisation around an instruction, unless other code may have it run again.
+    pub(super) fn guard(&self, function: EntityId, site: Site) -> Option<Region> {
+        self.regions(function).iter().find(|region| self.guards(region, site, Paths::All)).cloned()
+    }
+
+    /// Notes the guards of a function that runs only at a first use. False if a way to it has no known guard.
+    pub(super) fn watch_guards(&self, function: EntityId) -> bool {
+        let (program, mut trail, mut are_known) = (self.program, self.trail.borrow_mut(), true);
+        reach([function], usize::MAX, |callee| {
+            let calls = |user| program.graph(user).calls_of(callee).into_iter().map(move |at| (user, at));
+            let users = program.index().users(callee).filter(|user| !self.is_unused(*user));
+            let mut calls: Vec<_> = users.flat_map(calls).collect();
+            are_known &= self.once_guards(callee).next().is_some()
+                || !calls.is_empty() && !is_callback(program, callee);
+            trail.watch((callee, &[program.graph(callee).entry].into()), self.once_guards(callee));
+            calls.retain(|&(user, site)| {
+                self.guard(user, site).map(|own| trail.watch((user, &own.sites), [own.guard.0])).is_none()
+            });
+            calls.into_iter().map(|(user, _)| user)
+        });
+        are_known && !trail.holders.is_empty()
     }
 
     /// The phase of an instruction of `async fn main`, or of a future that it awaits.

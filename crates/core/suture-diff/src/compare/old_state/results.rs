@@ -1,5 +1,6 @@
 //! Decides whether results of the old version of a changed function or constant stay in use.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::arguments::{Escape, stored_by_call};
@@ -25,6 +26,10 @@ pub(super) struct Stale {
 }
 
 impl Stale {
+    pub(super) fn kept_in(name: &str, variable: EntityId) -> Self {
+        Self { why: format!("makes values that are kept in {name}"), variables: [variable].into() }
+    }
+
     pub(super) fn served_by(function: &str) -> Self {
         Self {
             why: format!("makes values that {function} keeps while it serves"),
@@ -46,7 +51,18 @@ impl Change<'_, '_> {
         if library::only_manages_memory(&self.old.program.name(self.old.function)) {
             return None;
         }
-        if let Some(stale) = self.early().or_else(|| self.lazy()).or_else(|| self.applied()) {
+        if let Some(stale) = self.early() {
+            let function = self.old.function;
+            if self.phases.of(function, Paths::All) != Some(Phase::FirstUse)
+                || !self.phases.watch_guards(function)
+            {
+                return Some(stale);
+            }
+            self.phases.trail.borrow_mut().on_demand = Some(stale);
+            return None;
+        }
+        self.note_lazy();
+        if let Some(stale) = self.applied() {
             return Some(stale);
         }
         let (before, after) = (self.old.outputs(&|_| true), self.new.outputs(&|_| true));
@@ -64,14 +80,14 @@ impl Change<'_, '_> {
             .or_else(|| copies::dropped(self, all))
             .or_else(|| recomputed::holder(self, all));
         let name = |id| self.old.program.name(id);
-        let (why, variable) = match holder {
-            Some(Holder::Variable(id)) => (format!("makes values that are kept in {}", name(id)), Some(id)),
+        let why = match holder {
+            Some(Holder::Variable(id)) => return Some(Stale::kept_in(&name(id), id)),
             Some(Holder::Frame(id)) => return Some(Stale::served_by(&name(id))),
-            Some(Holder::Unknown) => ("makes values that its callers may keep".to_owned(), None),
-            None if initialises => ("sets a member that has no such value in live objects".to_owned(), None),
+            Some(Holder::Unknown) => "makes values that its callers may keep",
+            None if initialises => "sets a member that has no such value in live objects",
             None => return None,
         };
-        Some(Stale { why, variables: variable.into_iter().collect() })
+        Some(Stale { why: why.to_owned(), variables: BTreeSet::new() })
     }
 
     /// A function that never runs again.
@@ -93,14 +109,11 @@ impl Change<'_, '_> {
         Some(Stale { why: why.to_owned(), variables })
     }
 
-    /// A lazy initialisation inside the function that has changed.
-    fn lazy(&self) -> Option<Stale> {
+    /// Notes the lazy initialisations inside the function that have changed.
+    fn note_lazy(&self) {
         let regions = self.phases.regions(self.old.function);
-        if regions.is_empty() {
-            return None;
-        }
-        let now = lazy::regions(self.new.program, self.new.function);
-        regions.iter().find_map(|Region { guard, .. }| {
+        let now = LazyCell::new(|| lazy::regions(self.new.program, self.new.function));
+        for Region { guard, sites } in regions.iter() {
             let effects = |version: Version<'_, '_>, regions: &[Region]| {
                 let guarded: Vec<_> =
                     regions.iter().filter(|region| version.old_place(region.guard) == Some(*guard)).collect();
@@ -132,16 +145,17 @@ impl Change<'_, '_> {
             };
             let (before, after) = (effects(self.old, &regions), effects(self.new, &now));
             // Without the guard, new code computes the value anew.
-            (before != after && !after.is_empty()).then(|| {
+            if before != after && !after.is_empty() {
                 let written = before.keys().filter_map(|(sink, _)| {
                     if let Sink::Variable((id, _)) = sink { Some(*id) } else { None }
                 });
-                Stale {
-                    why: "initialises a variable only once, at its first use".to_owned(),
-                    variables: written.chain([guard.0]).collect(),
-                }
-            })
-        })
+                let (variables, mut trail) =
+                    (written.chain([guard.0]).collect(), self.phases.trail.borrow_mut());
+                trail.watch((self.old.function, sites), BTreeSet::clone(&variables));
+                let why = "initialises a variable only once, at its first use".to_owned();
+                trail.on_demand.get_or_insert(Stale { why, variables });
+            }
+        }
     }
 
     /// A setting that early code has passed to the kernel or to a library.
@@ -191,7 +205,7 @@ impl Change<'_, '_> {
                     .chain(&values.returned)
                     .any(is_content)
             };
-            (!is_buffer && program.index().users(id).any(decides)).then_some(Holder::Variable(id))
+            self.phases.holder(id).filter(|_| !is_buffer && program.index().users(id).any(decides))
         })
     }
 
@@ -320,7 +334,7 @@ impl Change<'_, '_> {
             Sink::Variable((id, _)) => {
                 let is_early = self.phases.of(function, Paths::Any).is_some()
                     || callbacks::runs_early(self.phases, function);
-                is_early.then_some(Holder::Variable(id))
+                self.phases.holder(id).filter(|_| is_early)
             }
             Sink::Allocation => {
                 let mut sites = values.calls.keys().filter(|site| program.allocates(function, **site));

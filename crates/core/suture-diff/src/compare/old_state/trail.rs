@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use suture_delta::model::Range;
+use suture_delta::report::Holder;
 
 use super::graph::Site;
 use super::program::Program;
+use super::results::Stale;
 use crate::side::EntityId;
 
 #[derive(Default)]
@@ -14,11 +16,34 @@ pub(super) struct Trail {
     pub(super) loops: BTreeMap<EntityId, BTreeSet<Site>>,
     /// The first of those functions that is known to wait for input.
     pub(super) serving: Option<EntityId>,
+    /// The variables that are filled on demand. `loops` has the code that does so.
+    pub(super) holders: BTreeSet<EntityId>,
+    /// The first finding that concerns only those.
+    pub(super) on_demand: Option<Stale>,
     /// The first reason why a value was not followed to its end, as a clause that follows the function's name.
     pub(super) doubt: Option<String>,
 }
 
 impl Trail {
+    /// Notes variables that these instructions of a function fill on demand.
+    pub(super) fn watch(
+        &mut self,
+        (function, sites): (EntityId, &BTreeSet<Site>),
+        variables: impl IntoIterator<Item = EntityId>,
+    ) {
+        self.loops.entry(function).or_default().extend(sites);
+        self.holders.extend(variables);
+    }
+
+    /// `None` if a switch can't read them all. The loader may bind an exported one to the copy of another module.
+    pub(super) fn readable(&self, program: &Program<'_, '_>) -> Option<Vec<Holder>> {
+        let holder = |id: &EntityId| {
+            let entity = program.side.entities.get(*id as usize).filter(|_| !program.is_exported(*id))?;
+            Holder::new(entity.address, entity.size, program.side.bytes(*id).unwrap_or_default(), false)
+        };
+        self.holders.iter().map(holder).collect()
+    }
+
     /// The addresses of the instructions in `loops`.
     pub(super) fn code(&self, program: &Program<'_, '_>) -> Vec<Range> {
         let mut all: Vec<Range> = Vec::new();

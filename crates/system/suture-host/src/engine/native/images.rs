@@ -34,7 +34,7 @@ fn old_code(target: &TargetProcess, image: &PatchImage) -> Vec<OldCode> {
     let already_run = lasting.chain(in_loops).cloned().chain(target.results_of_former_patches(&image.record));
     found.extend(already_run.filter(|_| image.head.switch).map(|code| OldCode {
         function: Some(code.function),
-        in_loop: !code.loops.is_empty(),
+        in_loop: !code.loops.is_empty() && code.holders.is_empty(),
         already_run: Some(code.why),
         ..UNKNOWN
     }));
