@@ -77,6 +77,14 @@ fn a_stored_delta_keeps_the_code_of_its_loops() {
 }
 
 #[test]
+fn a_stored_delta_keeps_the_variable_of_its_cache() {
+    let delta = format::read(include_bytes!("../../../../fixtures/released/cache.delta")).unwrap();
+    let [found] = &delta.meta.report.already_run[..] else { panic!("{:?}", delta.meta) };
+    let [holder] = &found.holders[..] else { panic!("{found:?}") };
+    assert_eq!((delta.meta.schema, holder.range.end - holder.range.start), (16, 16));
+}
+
+#[test]
 fn a_stored_delta_of_go_keeps_the_packages_that_plugins_may_copy() {
     let delta = format::read(include_bytes!("../../../../fixtures/released/go-plugins.delta")).unwrap();
     let plugins = delta.meta.kind.go().unwrap().plugins.as_ref().unwrap();
