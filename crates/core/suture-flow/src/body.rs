@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
-use suture_change::paths::reach;
+use suture_change::paths::{reach, reached};
 
 use crate::models::{Effect, Models};
 use crate::step::{Action, Id, PASSED, Place, Step};
@@ -129,8 +129,8 @@ impl<'d> Body<'d> {
 
     /// A step, and those that can follow it along the edges that are open.
     pub fn after(&self, at: usize, is_open: impl Fn(usize, usize) -> bool) -> BTreeSet<usize> {
-        let is_open = &is_open;
-        reach([at], usize::MAX, |from| self.next[from].iter().copied().filter(move |to| is_open(from, *to)))
+        let found = reached(&self.next, vec![at], |(from, side)| is_open(from, self.next[from][side]));
+        (0..found.len()).filter(|at| found[*at]).collect()
     }
 
     /// The origins of the value that a step finds in a place. Copies are skipped.

@@ -78,6 +78,7 @@ pub struct Memo {
     pub(crate) serving: RefCell<FxHashMap<Id, Rc<BTreeSet<usize>>>>,
     pub(crate) repeated: RefCell<FxHashMap<Id, Rc<BTreeSet<usize>>>>,
     pub(crate) runs: RefCell<FxHashMap<Id, Runs>>,
+    pub(crate) carried: RefCell<FxHashMap<(Id, usize, Use), bool>>,
     pub(crate) threads: RefCell<FxHashMap<Id, bool>>,
     /// The functions whose values a search has not followed to their end, each with the first reason.
     pub doubts: RefCell<BTreeMap<Id, String>>,

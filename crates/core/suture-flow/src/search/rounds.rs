@@ -1,6 +1,9 @@
 //! Finds values that a loop keeps in its own variables, such as the rights of its connection.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
+
+use suture_change::paths::reached;
 
 use super::{Change, Context, Keeper, Search};
 use crate::{
@@ -141,32 +144,40 @@ impl<'d, P: Program<'d>> Search<'_, P> {
     }
 
     /// Whether a loop sets a variable at `origin` that is older than the loop, and a step finds it in a place.
-    fn is_carried(&self, function: Id, origin: usize, used @ (at, place): Use) -> bool {
+    fn is_carried(&self, function: Id, origin: usize, used @ (at, _): Use) -> bool {
+        let (rounds, known) = (self.program.rounds((function, at)), &self.program.memo().carried);
+        rounds.contains(&origin)
+            && rounds.contains(&at)
+            && *known
+                .borrow_mut()
+                .entry((function, origin, used))
+                .or_insert_with(|| self.carries(function, origin, used))
+    }
+
+    fn carries(&self, function: Id, origin: usize, used @ (at, place): Use) -> bool {
         let (body, rounds) = (self.program.body(function), self.program.rounds((function, at)));
-        if !rounds.contains(&origin) || !rounds.contains(&at) {
-            return false;
-        }
         let needs = |earlier: usize, later: usize| {
             earlier == 0 || !body.after(0, |_, to| to != earlier).contains(&later)
         };
         let firsts = body.origins(at, place);
         // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
-        let is_earlier = || at == origin || firsts.len() > 1 && outlives_next_run(&body, origin, used);
+        let is_earlier =
+            LazyCell::new(|| at == origin || firsts.len() > 1 && outlives_next_run(&body, origin, used));
         let is_older = |&(first, _): &Origin| {
             let [after, before] = [&body.next, &body.previous].map(|edges| {
-                let next = |step: usize| edges[step].iter().copied().filter(|to| Some(*to) != first);
-                reach(next(origin), usize::MAX, next)
+                let next = edges[origin].iter().copied().filter(|to| Some(*to) != first).collect();
+                reached(edges, next, |(from, side)| Some(edges[from][side]) != first)
             });
-            let round = &after & &before;
+            let round: BTreeSet<_> = (0..after.len()).filter(|at| after[*at] && before[*at]).collect();
             // Another branch of the same round doesn't lie on every path to the origin.
             round.contains(&origin)
                 && round.contains(&at)
                 && first.is_none_or(|first| needs(first, origin))
                 && (!self.program.serving(function).contains(&at) || self.program.serves(function, &round))
         };
-        (!needs(origin, at) || is_earlier())
+        (!needs(origin, at) || *is_earlier)
             && firsts.iter().any(is_older)
-            && (is_earlier() || !is_renewed(&body, &rounds, origin, at))
+            && (*is_earlier || !is_renewed(&body, &rounds, origin, at))
     }
 
     /// Whether a step reads input into the buffer whose address it finds in a place.
