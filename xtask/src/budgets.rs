@@ -21,9 +21,9 @@ const ANALYSIS: [&str; 16] = [
     "go/src/changes/recomputed",
     "go/src/changes/repairs",
 ];
-const ANALYSIS_LINES_MAX: usize = 18_260;
+const ANALYSIS_LINES_MAX: usize = 18_172;
 /// How many files outside an `arch` module may decode x86.
-const DECODERS_MAX: usize = 52;
+const DECODERS_MAX: usize = 17;
 
 pub(crate) fn check(files: &[Source]) -> Vec<String> {
     let product = || files.iter().filter(|file| file.path.starts_with("crates/") && !file.is_test());

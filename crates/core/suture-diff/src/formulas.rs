@@ -1,4 +1,4 @@
-//! Fingerprints the values that x86-64 code computes, so that two builds of a function can be compared.
+//! Fingerprints the values that machine code computes, so that two builds of a function can be compared.
 //!
 //! Each input gets an arbitrary number, and the code is evaluated on those. Sums and products are really computed,
 //! because compilers write them in many ways. Other operations are hashed. Registers, spills and checks that leave the
@@ -16,12 +16,12 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::ops::Range;
 use std::rc::Rc;
 
-use iced_x86::{FlowControl, Instruction, Mnemonic, OpKind, Register};
 use rustc_hash::FxHashMap;
 use suture_change::paths::Paths;
 
-use self::definitions::{Definitions, Location};
+use self::definitions::{Definitions, Location, inputs};
 pub use self::members::{Members, Role, Store, changed_calls};
+use crate::arch::{Flow, Instruction, Op, Operand, Register};
 
 /// Stands for a position that a loop advances, and for a value that is nested too deeply.
 const OPAQUE: u32 = 0x9e37_79b9;
@@ -90,12 +90,6 @@ pub struct Formula {
     alternatives: BTreeSet<u32>,
     /// Those of the conditions that choose the path.
     conditions: BTreeSet<u32>,
-}
-
-/// Whether an instruction reads `rax`, and writes that and `rdx`, without naming them. The division by a constant multiplies so.
-pub fn has_implicit_operands(instruction: &Instruction) -> bool {
-    matches!(instruction.mnemonic(), Mnemonic::Div | Mnemonic::Idiv | Mnemonic::Mul | Mnemonic::Imul)
-        && instruction.op_count() == 1
 }
 
 impl Formula {
@@ -170,7 +164,8 @@ impl<C: Code> Formulas<C> {
     #[must_use]
     pub fn of_callee(&mut self, at: usize, callee: C) -> Self {
         let registers = self.code.possible_arguments(at).into_iter();
-        let passed = registers.map(|register| (Location::of(register), self.held(at, register))).collect();
+        let passed =
+            registers.map(|register| (Location::Register(register), self.held(at, register))).collect();
         Self { passed, is_cut: self.is_cut.clone(), ..Self::new(callee) }
     }
 
@@ -182,25 +177,24 @@ impl<C: Code> Formulas<C> {
     /// A fingerprint of the address of a store, and its length. `None` if it fills a buffer with bytes.
     pub fn member(&mut self, at: usize) -> Option<(u32, usize)> {
         let instruction = self.code.instructions()[at];
-        let (address, len) = (self.address(at), instruction.memory_size().size());
-        let is_buffer = len == 1 && instruction.memory_index() != Register::None && !self.is_in_struct(at);
-        let address = if address == OPAQUE { instruction.memory_displacement32() } else { address };
-        (instruction.op0_kind() == OpKind::Memory && !is_buffer).then_some((address, len))
+        let (address, len) = (self.address(at), instruction.len());
+        let is_buffer = len == 1 && instruction.index().is_some() && !self.is_in_struct(at);
+        let address = if address == OPAQUE { instruction.offset() as u32 } else { address };
+        (instruction.is_memory(0) && !is_buffer).then_some((address, len))
     }
 
     /// Whether the address of a store has an index that is multiplied by at least the size of a word.
     pub fn is_in_struct(&mut self, at: usize) -> bool {
         let store = self.code.instructions()[at];
-        let scales = |one: &Instruction| match one.mnemonic() {
-            Mnemonic::Shl => one.try_immediate(1).is_ok_and(|bits| bits >= 3),
-            Mnemonic::Imul => one.try_immediate(2).is_ok_and(|factor| factor >= 8),
-            name => name == Mnemonic::Lea && one.memory_index_scale() == 8,
+        let scales = |one: &Instruction| match one.op() {
+            Op::ShiftLeft => one.number(1) >= Some(3),
+            Op::Multiply => one.number(2) >= Some(8),
+            own => own == Op::Address && one.scale() == 8,
         };
-        let parts =
-            [store.memory_base(), store.memory_index()].into_iter().filter(|register| register.is_gpr());
-        let mut origins =
-            parts.flat_map(|register| self.definitions.origins(&self.code, at, Location::of(register)));
-        store.memory_index_scale() == 8
+        let mut origins = store
+            .pointers()
+            .flat_map(|own| self.definitions.origins(&self.code, at, Location::Register(own)));
+        store.scale() == 8
             || origins
                 .any(|(writer, _)| writer.is_some_and(|writer| scales(&self.code.instructions()[writer])))
     }
@@ -210,15 +204,13 @@ impl<C: Code> Formulas<C> {
         let instruction = self.code.instructions()[at];
         let is_loaded = |code: &C, writer: usize| {
             let load = &code.instructions()[writer];
-            matches!(load.mnemonic(), Mnemonic::Mov | Mnemonic::Movzx)
-                && load.op1_kind() == OpKind::Memory
-                && code.slot(writer).is_none()
+            matches!(load.op(), Op::Move | Op::Widen) && load.is_memory(1) && code.slot(writer).is_none()
         };
         let is_copy = self.code.copied(at).is_some()
-            || instruction.mnemonic() == Mnemonic::Mov
-                && matches!(
-        self.definitions.origins(&self.code, at, Location::of(instruction.op1_register()))[..],
-        [(Some(writer), _)] if is_loaded(&self.code, writer));
+            || instruction.moved().is_some_and(|own| {
+                let origins = self.definitions.origins(&self.code, at, Location::Register(own));
+                matches!(origins[..], [(Some(writer), _)] if is_loaded(&self.code, writer))
+            });
         let value = if is_copy { Formula::of(content(OPAQUE)) } else { self.written(at) };
         (value.number() == 1 || value.number() > u8::MAX.into()).then_some(value)
     }
@@ -236,15 +228,15 @@ impl<C: Code> Formulas<C> {
 
     /// The value that a register has before an instruction.
     pub fn held(&mut self, at: usize, register: Register) -> Formula {
-        self.read(at, Location::of(register))
+        self.read(at, Location::Register(register))
     }
 
     /// The result of the function at a return or a tail call.
     pub fn returned(&mut self, at: usize, register: Register) -> Formula {
-        if self.code.instructions()[at].flow_control() == FlowControl::Return {
+        if self.code.instructions()[at].flow() == Flow::Return {
             self.held(at, register)
         } else {
-            self.result(at, Location::of(register))
+            self.result(at, Location::Register(register))
         }
     }
 
@@ -284,8 +276,8 @@ impl<C: Code> Formulas<C> {
     fn parameter(&self, location: Location) -> Formula {
         match (location, self.passed.iter().find(|(passed, _)| *passed == location)) {
             (_, Some((_, argument))) => argument.clone(),
-            // Go keeps zero in it.
-            (Location::Register(Register::ZMM15), _) => Formula::of(0),
+
+            (Location::Register(Register::ZERO), _) => Formula::of(0),
             (Location::Register(register), _) => Formula::of(fingerprint(register)),
             _ => Formula::of(FRAME),
         }
@@ -305,49 +297,35 @@ impl<C: Code> Formulas<C> {
     }
 
     fn evaluate(&mut self, at: usize, location: Location) -> Formula {
-        use Mnemonic as M;
         let instruction = self.code.instructions()[at];
-        let first = instruction.op0_register();
-        let is_twice = first != Register::None && first == instruction.op1_register();
-        let last = instruction.op_count().saturating_sub(1);
+        let last = instruction.arity().saturating_sub(1);
         let mut operand = |number| self.operand(at, number).number();
-        Formula::of(match instruction.mnemonic() {
-            M::Xor | M::Pxor | M::Xorps if is_twice => 0,
-            M::Test if is_twice => operand(0),
-            M::Add => sum([(1, operand(0)), (1, operand(1))]),
-            M::Sub => sum([(1, operand(0)), (u32::MAX, operand(1))]),
-            M::Cmp => operand(0).wrapping_sub(operand(1)),
-            M::Inc => sum([(1, operand(0)), (1, 1)]),
-            M::Dec => sum([(1, operand(0)), (u32::MAX, 1)]),
-            M::Neg => sum([(u32::MAX, operand(0))]),
-            M::Imul if last > 0 => sum([(operand(last - 1), operand(last))]),
-            M::Shl if operand(1) < 16 => sum([(1 << operand(1), operand(0))]),
-            M::Sar if operand(1) == 63 => SIGN,
-            M::And if [operand(0), operand(1)].contains(&SIGN) => operand(0) ^ operand(1) ^ SIGN,
-            M::And | M::Test => fingerprint((M::And, BTreeSet::from([operand(0), operand(1)]))),
-            name @ (M::Or | M::Xor) => fingerprint((name, BTreeSet::from([operand(0), operand(1)]))),
-            M::Lea => self.address(at),
-            M::Push => return self.operand(at, 0),
-            M::Cdqe | M::Cwde => return self.held(at, Register::RAX),
-            M::Xchg if location == Location::of(instruction.op1_register()) => return self.operand(at, 0),
-            M::Movzx if self.definitions.narrows(&self.code, at) => {
-                fingerprint((instruction.op1_register().size(), self.operand(at, 1)))
+        Formula::of(match instruction.op() {
+            _ if instruction.clears() => 0,
+            Op::Test if instruction.has_one_register() => operand(0),
+            Op::Add => sum([(1, operand(0)), (1, operand(1))]),
+            Op::Subtract => sum([(1, operand(0)), (u32::MAX, operand(1))]),
+            Op::Compare => operand(0).wrapping_sub(operand(1)),
+            Op::Step(step) => sum([(1, operand(0)), (step as u32, 1)]),
+            Op::Negate => sum([(u32::MAX, operand(0))]),
+            Op::Multiply if last > 0 => sum([(operand(last - 1), operand(last))]),
+            Op::ShiftLeft if operand(1) < 16 => sum([(1 << operand(1), operand(0))]),
+            Op::ShiftRight if operand(1) == 63 => SIGN,
+            Op::And if [operand(0), operand(1)].contains(&SIGN) => operand(0) ^ operand(1) ^ SIGN,
+            Op::And | Op::Test => fingerprint((Op::And, BTreeSet::from([operand(0), operand(1)]))),
+            name @ (Op::Or | Op::Xor) => fingerprint((name, BTreeSet::from([operand(0), operand(1)]))),
+            Op::Address => self.address(at),
+            Op::Push => return self.operand(at, 0),
+            Op::Exchange if Some(location) == instruction.register(1).map(Location::Register) => {
+                return self.operand(at, 0);
             }
-            M::Mov
-            | M::Movzx
-            | M::Movsx
-            | M::Movsxd
-            | M::Movd
-            | M::Movq
-            | M::Movss
-            | M::Movsd
-            | M::Movaps
-            | M::Movapd
-            | M::Movups
-            | M::Movdqa
-            | M::Movdqu
-            | M::Xchg => return self.operand(at, 1),
-            _ if instruction.flow_control() != FlowControl::Next => {
+            Op::Widen if self.definitions.narrows(&self.code, at) => {
+                fingerprint((instruction.register_len(1), self.operand(at, 1)))
+            }
+            Op::Move | Op::Widen | Op::WidenSigned | Op::MoveFloat | Op::MoveVector | Op::Exchange => {
+                return self.operand(at, 1);
+            }
+            _ if instruction.flow() != Flow::Next => {
                 let mut arguments: Vec<_> =
                     self.code.arguments(at).into_iter().map(|register| self.held(at, register)).collect();
                 arguments.extend(
@@ -358,30 +336,30 @@ impl<C: Code> Formulas<C> {
                 fingerprint((self.code.symbol(at), arguments, register))
             }
             name => {
-                let (operands, implied) = self.definitions.inputs(&instruction);
+                let (operands, implied) = inputs(&instruction);
                 let mut inputs: Vec<_> =
                     operands.into_iter().map(|number| self.operand(at, number)).collect();
                 inputs.extend(implied.map(|location| self.read(at, location)));
-                fingerprint((name, inputs, has_implicit_operands(&instruction).then_some(location)))
+                fingerprint((name, inputs, instruction.has_implicit_operands().then_some(location)))
             }
         })
     }
 
     fn operand(&mut self, at: usize, number: u32) -> Formula {
         let instruction = self.code.instructions()[at];
-        match (instruction.op_kind(number), self.code.slot(at)) {
-            (OpKind::Register, _) if instruction.op_register(number) == Register::RSP => Formula::of(FRAME),
-            (OpKind::Register, _) => self.held(at, instruction.op_register(number)),
-            (OpKind::Memory, Some(slot)) => self.read(at, Location::Slot(slot)),
-            (OpKind::Memory, None) => Formula::of(content(match self.address(at) {
+        match (instruction.operand(number), self.code.slot(at)) {
+            (Operand::Register(Register::STACK), _) => Formula::of(FRAME),
+            (Operand::Register(own), _) => self.held(at, own),
+            (Operand::Memory, Some(slot)) => self.read(at, Location::Slot(slot)),
+            (Operand::Memory, None) => Formula::of(content(match self.address(at) {
                 // The members of a loop's element differ by their offsets. Those of a changed member or a buffer's bytes say nothing.
-                OPAQUE if number > 0 && matches!(instruction.memory_size().size(), 4 | 8) => {
-                    OPAQUE.wrapping_add(instruction.memory_displacement32())
+                OPAQUE if number > 0 && matches!(instruction.len(), 4 | 8) => {
+                    OPAQUE.wrapping_add(instruction.offset() as u32)
                 }
                 address => address,
             })),
             _ => {
-                let immediate = instruction.try_immediate(number).unwrap_or(0);
+                let immediate = instruction.number(number).unwrap_or(0);
                 let is_short = u32::try_from(immediate).is_ok() || i32::try_from(immediate as i64).is_ok();
                 let symbol = self.code.immediate_symbol(at);
                 Formula::of(symbol.unwrap_or(if is_short {
@@ -399,11 +377,10 @@ impl<C: Code> Formulas<C> {
             return FRAME;
         }
         let instruction = self.code.instructions()[at];
-        let [base, index] = [instruction.memory_base(), instruction.memory_index()]
-            .map(|register| if register.is_gpr() { self.held(at, register).number() } else { 0 });
-        let offset =
-            if instruction.is_ip_rel_memory_operand() { 0 } else { instruction.memory_displacement32() };
+        let [base, index] = [instruction.base(), instruction.index()]
+            .map(|register| register.map_or(0, |own| self.held(at, own).number()));
+        let offset = if instruction.is_relative() { 0 } else { instruction.offset() as u32 };
         let start = self.code.symbol(at).unwrap_or(offset);
-        sum([(1, start), (1, base), (instruction.memory_index_scale(), index)])
+        sum([(1, start), (1, base), (instruction.scale(), index)])
     }
 }

@@ -14,6 +14,7 @@
 //! Pure: bytes and values in, values out.
 #![forbid(unsafe_code)]
 
+pub mod arch;
 pub mod base_patches;
 pub mod calls;
 pub mod classify;
@@ -25,7 +26,6 @@ pub mod options;
 pub mod ready;
 pub mod types;
 
-mod arch;
 mod byte_ownership;
 mod closure_names;
 mod data;

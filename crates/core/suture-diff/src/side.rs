@@ -402,7 +402,7 @@ impl<'b, 'd> Side<'b, 'd> {
     /// How many bytes at the beginning of `range` are no-operations, breakpoints or zeros.
     pub(crate) fn padding(&self, range: std::ops::Range<u64>) -> u64 {
         let bytes = self.build.read(range.start, range.end - range.start);
-        bytes.map_or(0, |bytes| labels::padding(bytes, range.start))
+        bytes.map_or(0, labels::padding)
     }
 
     /// Where the code in `range` ends, without the padding after it.

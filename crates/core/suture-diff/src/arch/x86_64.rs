@@ -1,4 +1,7 @@
-//! Machine code that a delta adds on x86-64.
+//! The instructions of x86-64, and the machine code that a delta adds.
 
 pub(crate) mod assembly;
+pub(super) mod instruction;
+pub(super) mod patterns;
 pub(crate) mod range_thunk;
+pub(super) mod registers;

@@ -7,7 +7,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{Decoder, DecoderOptions, OpKind};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use crate::data::refusal;
@@ -113,9 +112,7 @@ fn words(side: &Side<'_, '_>, ids: impl Iterator<Item = EntityId>) -> BTreeMap<u
             in_constant(side, (entity.address, entity.size), 0, &mut found);
         }
         for piece in side.with_fragments(id).filter(|_| entity.kind == EntityKind::Function) {
-            let instructions = Decoder::new(64, side.bytes(piece).unwrap_or_default(), DecoderOptions::NONE);
-            let wide = instructions.into_iter().filter(|own| own.op1_kind() == OpKind::Immediate64);
-            found.extend(wide.map(|own| own.immediate64()));
+            found.extend(side.instructions(piece).filter_map(|own| own.wide_number(64)));
             behind(side, &side.code_fields(piece), 0, &mut found);
         }
         for word in found.into_iter().filter(|word| is_random(*word)) {

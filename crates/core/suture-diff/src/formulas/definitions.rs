@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use iced_x86::{ConditionCode, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 use rustc_hash::{FxHashMap, FxHashSet};
 use suture_change::paths::{reached, reversed};
 
 use super::{Code, Output};
-use crate::dataflow::{reads, writes};
+
+use crate::arch::{Instruction, Op, Operand, Register, Relation};
 
 /// A branch that is further from the use of a value, in instructions, is no part of its expression.
 pub(super) const NEAR_MAX: usize = 256;
@@ -17,12 +17,6 @@ pub(super) enum Location {
     Register(Register),
     Slot(i64),
     Flags,
-}
-
-impl Location {
-    pub(super) fn of(register: Register) -> Self {
-        Self::Register(register.full_register())
-    }
 }
 
 pub(super) struct Definitions {
@@ -38,7 +32,6 @@ pub(super) struct Definitions {
     /// For each instruction, the number of the last search that has passed it.
     seen: Vec<usize>,
     searches: usize,
-    info: InstructionInfoFactory,
 }
 
 impl Definitions {
@@ -52,7 +45,6 @@ impl Definitions {
             previous,
             outputs: FxHashMap::default(),
             known: FxHashMap::default(),
-            info: InstructionInfoFactory::new(),
         }
     }
 
@@ -114,7 +106,7 @@ impl Definitions {
 
     /// The output of a call that has a location.
     fn output(&mut self, code: &impl Code, at: usize, location: Location) -> Option<&Output> {
-        let (Location::Slot(slot), Mnemonic::Call) = (location, code.instructions()[at].mnemonic()) else {
+        let (Location::Slot(slot), Op::Call) = (location, code.instructions()[at].op()) else {
             return None;
         };
         self.outputs
@@ -126,17 +118,16 @@ impl Definitions {
 
     fn writes(&mut self, code: &impl Code, at: usize, location: Location) -> bool {
         let instruction = &code.instructions()[at];
-        if instruction.mnemonic() == Mnemonic::Call {
+        if instruction.op() == Op::Call {
             return matches!(location, Location::Register(register) if code.returns_in(at, register));
         }
         let written = self.written[at].get_or_insert_with(|| {
-            let info = self.info.info(instruction);
-            let registers = info.used_registers().iter().filter(|used| writes(used.access()));
-            let is_store = instruction.op0_kind() == OpKind::Memory && writes(info.op0_access());
+            let registers = instruction.registers().into_iter().filter(|(_, access)| access.writes);
+            let is_store = instruction.is_memory(0) && instruction.has_result();
             registers
-                .map(|used| Location::of(used.register()))
+                .map(|(own, _)| Location::Register(own))
                 .chain(code.slot(at).filter(|_| is_store).map(Location::Slot))
-                .chain((instruction.rflags_modified() != 0).then_some(Location::Flags))
+                .chain(instruction.flags().writes.then_some(Location::Flags))
                 .collect()
         });
         written.contains(&location)
@@ -148,7 +139,7 @@ impl Definitions {
         code: &impl Code,
         user: usize,
         writers: &[Option<usize>],
-    ) -> Vec<(usize, ConditionCode)> {
+    ) -> Vec<(usize, Option<(Relation, bool)>)> {
         let mut found = self.last_branches(code, writers.iter().flatten().copied().collect());
         found.retain(|(branch, _)| code.successors()[*branch].iter().all(|next| is_near(code, *next, user)));
         found
@@ -159,20 +150,18 @@ impl Definitions {
         &self,
         code: &impl Code,
         mut open: Vec<usize>,
-    ) -> Vec<(usize, ConditionCode)> {
+    ) -> Vec<(usize, Option<(Relation, bool)>)> {
         let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
         while let Some(at) = open.pop() {
             for &before in &self.previous[at] {
-                let mut branch = code.instructions()[before];
-                if branch.is_jcc_short_or_near() {
-                    if before + 1 == at {
-                        branch.negate_condition_code();
-                    }
-                    found.push((before, branch.condition_code()));
+                let branch = code.instructions()[before];
+                if branch.is_branch() {
+                    found.push((
+                        before,
+                        branch.condition().map(|(own, holds)| (own, holds != (before + 1 == at))),
+                    ));
                 } else {
-                    open.extend(
-                        (branch.mnemonic() != Mnemonic::Call && seen.insert(before)).then_some(before),
-                    );
+                    open.extend((branch.op() != Op::Call && seen.insert(before)).then_some(before));
                 }
             }
         }
@@ -180,27 +169,19 @@ impl Definitions {
     }
 
     /// The registers, the slot and the flags that an instruction computes with, without the address of a load.
-    pub(super) fn operands(&mut self, code: &impl Code, at: usize) -> Vec<Location> {
-        let instruction = &code.instructions()[at];
-        let (numbers, implied) = self.inputs(instruction);
-        let mut slot = None;
-        let registers = match instruction.mnemonic() {
-            Mnemonic::Call => code.arguments(at),
-            Mnemonic::Lea if code.slot(at).is_none() => {
-                vec![instruction.memory_base(), instruction.memory_index()]
-            }
-            Mnemonic::Cdqe => vec![Register::RAX],
-            _ => {
-                slot = code
-                    .slot(at)
-                    .filter(|_| numbers.iter().any(|number| instruction.op_kind(*number) == OpKind::Memory));
-                numbers.into_iter().map(|number| instruction.op_register(number)).collect()
-            }
+    pub(super) fn operands(code: &impl Code, at: usize) -> Vec<Location> {
+        let (instruction, slot) = (&code.instructions()[at], code.slot(at));
+        let (numbers, implied) = inputs(instruction);
+        let registers = match instruction.op() {
+            Op::Call => code.arguments(at),
+            Op::Address if slot.is_none() => instruction.pointers().collect(),
+            _ => numbers.iter().filter_map(|number| instruction.register(*number)).collect(),
         };
-        let registers = registers
-            .into_iter()
-            .filter(|register| ![Register::None, Register::RIP, Register::RSP].contains(register));
-        registers.map(Location::of).chain(slot.map(Location::Slot)).chain(implied).collect()
+        let slot = slot.filter(|_| {
+            instruction.op() != Op::Call && numbers.iter().any(|own| instruction.is_memory(*own))
+        });
+        let registers = registers.into_iter().filter(|own| *own != Register::STACK);
+        registers.map(Location::Register).chain(slot.map(Location::Slot)).chain(implied).collect()
     }
 
     /// For each instruction, whether one of these can run after it.
@@ -220,40 +201,32 @@ impl Definitions {
 
     /// Whether an extension drops bits that its register may have, as a mask does.
     pub(super) fn narrows(&mut self, code: &impl Code, at: usize) -> bool {
-        let (register, mut open, mut seen) =
-            (code.instructions()[at].op1_register(), vec![at], BTreeSet::new());
-        while let Some(at) = open.pop().filter(|_| register != Register::None) {
-            for writer in self.reaching(code, at, Location::of(code.instructions()[at].op1_register())) {
+        let (len, mut open, mut seen) = (code.instructions()[at].register_len(1), vec![at], BTreeSet::new());
+        while let Some((at, source)) =
+            open.pop().and_then(|at| Some((at, code.instructions()[at].register(1)?)))
+        {
+            for writer in self.reaching(code, at, Location::Register(source)) {
                 let Some(writer) = writer else { return true };
-                let instruction = &code.instructions()[writer];
-                match (instruction.mnemonic(), instruction.op1_kind()) {
-                    (Mnemonic::Mov, OpKind::Register) => open.extend(seen.insert(writer).then_some(writer)),
-                    (Mnemonic::Movzx | Mnemonic::Call, _) => {}
-                    _ if instruction.op0_register().size() > register.size() => return true,
-                    _ => {}
+                let one = &code.instructions()[writer];
+                if one.moved().is_some() {
+                    open.extend(seen.insert(writer).then_some(writer));
+                } else if !matches!(one.op(), Op::Widen | Op::Call) && one.register_len(0) > len {
+                    return true;
                 }
             }
         }
         false
     }
+}
 
-    /// The operands that an instruction reads, and the location that it reads without naming it.
-    pub(super) fn inputs(&mut self, instruction: &Instruction) -> (Vec<u32>, Option<Location>) {
-        let info = self.info.info(instruction);
-        // The result of `sbb` with one register is the carry alone, and a conditional move may keep its destination.
-        let is_carry = instruction.mnemonic() == Mnemonic::Sbb
-            && instruction.op0_register() == instruction.op1_register();
-        let is_read = |number: &u32| {
-            !is_carry && (reads(info.op_access(*number)) || info.op_access(*number) == OpAccess::CondWrite)
-        };
-        let implied = match instruction.mnemonic() {
-            Mnemonic::Mul | Mnemonic::Imul | Mnemonic::Div | Mnemonic::Idiv => {
-                Some(Location::of(Register::RAX))
-            }
-            _ => (instruction.rflags_read() != 0).then_some(Location::Flags),
-        };
-        ((0..instruction.op_count()).filter(is_read).collect(), implied)
-    }
+/// The operands that an instruction reads, and the location that it reads without naming it.
+pub(super) fn inputs(instruction: &Instruction) -> (Vec<u32>, Option<Location>) {
+    let read = instruction.accesses().filter(|(_, access)| access.is_input() && !instruction.spreads_carry());
+    let result = instruction.multiplies_or_divides().then_some(Location::Register(Register::RESULT));
+    (
+        read.map(|(number, _)| number).collect(),
+        result.or(instruction.flags().reads.then_some(Location::Flags)),
+    )
 }
 
 fn is_near(code: &impl Code, from: usize, to: usize) -> bool {
@@ -270,11 +243,9 @@ fn is_near(code: &impl Code, from: usize, to: usize) -> bool {
 /// The register or the slot that an instruction moves.
 fn copied(code: &impl Code, at: usize) -> Option<Location> {
     let instruction = &code.instructions()[at];
-    match (instruction.mnemonic(), instruction.op1_kind()) {
-        (Mnemonic::Mov, OpKind::Register) if instruction.op1_register() != Register::RSP => {
-            Some(Location::of(instruction.op1_register()))
-        }
-        (Mnemonic::Mov, OpKind::Memory) => code.slot(at).map(Location::Slot),
+    match (instruction.op(), instruction.operand(1)) {
+        (Op::Move, Operand::Register(own)) if own != Register::STACK => Some(Location::Register(own)),
+        (Op::Move, Operand::Memory) => code.slot(at).map(Location::Slot),
         _ => None,
     }
 }

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use iced_x86::{Instruction, Mnemonic, OpKind};
 use rustc_hash::FxHashSet;
 
-use super::definitions::{Location, NEAR_MAX};
+use super::definitions::{Definitions, Location, NEAR_MAX};
 use super::{Code, Formula, Formulas, OPAQUE, Role, fingerprint};
+use crate::arch::{Instruction, Op};
 
 /// The instructions in loops that a value is computed by, and the writers of their other inputs.
 #[derive(Default)]
@@ -53,10 +53,8 @@ impl<C: Code> Formulas<C> {
         let ends = slice.repeated.iter().copied().chain(moving).chain([at]).collect();
         let mut parts = BTreeSet::new();
         for branch in self.deciding(&ends, &rejections) {
-            let mut negated = self.code.instructions()[branch];
-            negated.negate_condition_code();
             parts.insert(fingerprint(
-                negated.condition_code().min(self.code.instructions()[branch].condition_code()),
+                self.code.instructions()[branch].condition().map(|(relation, _)| relation),
             ));
             self.extend(&mut slice, branch, Location::Flags);
         }
@@ -69,7 +67,7 @@ impl<C: Code> Formulas<C> {
 
     fn feeds_itself(&mut self, at: usize) -> bool {
         let mut slice = Slice::default();
-        for location in self.definitions.operands(&self.code, at) {
+        for location in Definitions::operands(&self.code, at) {
             self.extend(&mut slice, at, location);
         }
         slice.repeated.contains(&at)
@@ -82,10 +80,7 @@ impl<C: Code> Formulas<C> {
                 match writer.filter(|writer| self.code.is_repeated(*writer)) {
                     Some(writer) if slice.repeated.insert(writer) => {
                         open.extend(
-                            self.definitions
-                                .operands(&self.code, writer)
-                                .into_iter()
-                                .map(|read| (writer, read)),
+                            Definitions::operands(&self.code, writer).into_iter().map(|read| (writer, read)),
                         );
                     }
                     Some(_) => {}
@@ -124,25 +119,21 @@ impl<C: Code> Formulas<C> {
 
     /// What an instruction does, and the member that it loads, whichever registers it uses.
     pub(super) fn operations(&self, at: usize) -> Vec<u32> {
-        use Mnemonic as M;
         let instruction = &self.code.instructions()[at];
-        let immediate = (0..instruction.op_count()).find_map(|number| instruction.try_immediate(number).ok());
+        let immediate = (0..instruction.arity()).find_map(|operand| instruction.number(operand));
         let number = self.code.immediate_symbol(at).or(immediate.map(|number| number as u32));
         let place = self
             .code
             .symbol(at)
-            .or_else(|| self.code.slot(at).is_none().then(|| instruction.memory_displacement32()));
-        let is_twice = instruction.op1_kind() == OpKind::Register
-            && instruction.op0_register() == instruction.op1_register();
-        let operation = match instruction.mnemonic() {
-            M::Inc => Some((M::Add, Some(1))),
-            M::Dec => Some((M::Add, Some(u32::MAX))),
-            M::Sub if number.is_some() => Some((M::Add, number.map(u32::wrapping_neg))),
-            M::Lea => Some((M::Add, place.filter(|offset| *offset != 0))),
-            M::Xor if is_twice => Some((M::Mov, Some(0))),
-            M::Test if is_twice => Some((M::Cmp, Some(0))),
-            M::Call => Some((M::Call, self.code.symbol(at))),
-            _ if is_move(instruction) => number.map(|_| (M::Mov, number)),
+            .or_else(|| self.code.slot(at).is_none().then(|| instruction.offset() as u32));
+        let operation = match instruction.op() {
+            Op::Step(step) => Some((Op::Add, Some(step as u32))),
+            Op::Subtract if number.is_some() => Some((Op::Add, number.map(u32::wrapping_neg))),
+            Op::Address => Some((Op::Add, place.filter(|offset| *offset != 0))),
+            Op::Xor if instruction.clears() => Some((Op::Move, Some(0))),
+            Op::Test if instruction.has_one_register() => Some((Op::Compare, Some(0))),
+            Op::Call => Some((Op::Call, self.code.symbol(at))),
+            _ if is_move(instruction) => number.map(|_| (Op::Move, number)),
             name => Some((name, number)),
         };
         operation
@@ -160,21 +151,16 @@ impl<C: Code> Formulas<C> {
             for (at, instruction) in code.instructions().iter().enumerate() {
                 let mut pointers = code.copied(at).map(Vec::from).unwrap_or_default();
                 if uses_memory(instruction) && code.slot(at).is_none() {
-                    pointers.extend([instruction.memory_base(), instruction.memory_index()]);
+                    pointers.extend(instruction.pointers());
                 }
-                open.extend(
-                    pointers
-                        .into_iter()
-                        .filter(|register| register.is_gpr())
-                        .map(|register| (at, Location::of(register))),
-                );
+                open.extend(pointers.into_iter().map(|register| (at, Location::Register(register))));
             }
             while let Some((at, location)) = open.pop() {
                 for writer in definitions.reaching(code, at, location).into_iter().flatten() {
                     let instruction = &code.instructions()[writer];
                     if found.insert(writer) && (is_step(instruction) || is_move(instruction)) {
                         open.extend(
-                            definitions.operands(code, writer).into_iter().map(|read| (writer, read)),
+                            Definitions::operands(code, writer).into_iter().map(|read| (writer, read)),
                         );
                     }
                 }
@@ -185,16 +171,13 @@ impl<C: Code> Formulas<C> {
 }
 
 fn uses_memory(instruction: &Instruction) -> bool {
-    !matches!(instruction.mnemonic(), Mnemonic::Lea | Mnemonic::Nop)
-        && instruction.op_kinds().any(|kind| kind == OpKind::Memory)
+    !matches!(instruction.op(), Op::Address | Op::Nothing) && instruction.has_memory()
 }
 
 fn is_step(instruction: &Instruction) -> bool {
-    use Mnemonic as M;
-    matches!(instruction.mnemonic(), M::Add | M::Sub | M::Inc | M::Dec | M::Lea | M::Shl)
+    instruction.is_sum() || instruction.op() == Op::ShiftLeft
 }
 
 fn is_move(instruction: &Instruction) -> bool {
-    use Mnemonic as M;
-    matches!(instruction.mnemonic(), M::Mov | M::Movzx | M::Movsx | M::Movsxd | M::Cdqe)
+    matches!(instruction.op(), Op::Move | Op::Widen | Op::WidenSigned)
 }

@@ -3,7 +3,6 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use iced_x86::OpKind;
 use suture_change::paths::{Effect, reached};
 
 use super::definitions::Location;
@@ -162,7 +161,7 @@ fn is_moved<T>(versions: &mut [Formulas<impl Code>; 2], store: &Store<T>, all: [
         all.map(|stores| stores.iter().filter(is_shared).map(|other| other.at).collect::<Vec<_>>());
     let is_constant = store.role == Role::Removal
         || i16::try_from(store.value.number() as i32).is_ok()
-        || versions[0].code.instructions()[store.at].try_immediate(1).is_ok();
+        || versions[0].code.instructions()[store.at].number(1).is_some();
     let effect = match store.role {
         Role::Total => Effect::Sum,
         _ if is_constant => Effect::Constant,
@@ -195,7 +194,7 @@ fn undoes<T>(formulas: &mut Formulas<impl Code>, one: &Store<T>, other: &Store<T
     let steps = [one, other].map(|store| {
         let instruction = formulas.code.instructions()[store.at];
         let step = store.value.number().wrapping_sub(content(formulas.address(store.at))) as i32;
-        i16::try_from(step).ok().filter(|_| instruction.op0_kind() == OpKind::Memory).map(i16::signum)
+        i16::try_from(step).ok().filter(|_| instruction.is_memory(0)).map(i16::signum)
     });
     let paths = formulas.paths();
     one.value != other.value

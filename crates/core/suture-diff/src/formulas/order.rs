@@ -3,9 +3,9 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{Mnemonic, OpKind};
-
+use super::definitions::Definitions;
 use super::{Code, Formula, Formulas, OPAQUE, Store};
+use crate::arch::Op;
 
 /// How many operations may lie between a load and the store of its value.
 const OPERATIONS_MAX: usize = 3;
@@ -71,9 +71,7 @@ impl<C: Code> Formulas<C> {
         let mut found = Accesses::new();
         for at in sites {
             let one = self.code.instructions()[at];
-            if one.op_kinds().any(|kind| kind == OpKind::Memory)
-                && !matches!(one.mnemonic(), Mnemonic::Lea | Mnemonic::Call)
-                && self.code.slot(at).is_none()
+            if one.has_memory() && !matches!(one.op(), Op::Address | Op::Call) && self.code.slot(at).is_none()
             {
                 found.entry(self.address(at)).or_default().push(at);
             }
@@ -87,7 +85,7 @@ impl<C: Code> Formulas<C> {
         let mut found = BTreeSet::new();
         for _ in 0..OPERATIONS_MAX {
             for at in std::mem::take(&mut open) {
-                for operand in self.definitions.operands(&self.code, at) {
+                for operand in Definitions::operands(&self.code, at) {
                     let writers = self
                         .definitions
                         .origins(&self.code, at, operand)

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use iced_x86::{ConditionCode, FlowControl, Mnemonic, OpKind};
 use suture_change::paths::{Branch, Condition, Operations, Outline, Paths};
 
-use super::definitions::Location;
+use super::definitions::{Definitions, Location};
 use super::{Code, FRAME, Formula, Formulas, OPAQUE, fingerprint};
+use crate::arch::{Flow, Instruction, Op, Relation};
 
 const EXPRESSION_DEPTH_MAX: u32 = 8;
 const OPERATIONS_DEPTH_MAX: u32 = 2;
@@ -24,14 +24,11 @@ impl<C: Code> Formulas<C> {
                 let sides = self.conditions(at);
                 let operations = Operations { direct: self.tested(at, false), merged: self.tested(at, true) };
                 branches.push(Branch { at, sides, operations });
-            } else if instruction.op0_kind() == OpKind::Memory
-                && !matches!(
-                    instruction.mnemonic(),
-                    Mnemonic::Cmp | Mnemonic::Test | Mnemonic::Nop | Mnemonic::Push
-                )
+            } else if instruction.is_memory(0)
+                && !matches!(instruction.op(), Op::Compare | Op::Test | Op::Nothing | Op::Push)
                 && self.code.slot(at).is_none()
             {
-                work.push((at, instruction.memory_displacement64()));
+                work.push((at, instruction.offset()));
             }
         }
         let (_, calls) = branches_and_calls(&self.code);
@@ -51,14 +48,12 @@ impl<C: Code> Formulas<C> {
     fn returned_parameters(&mut self) -> Vec<(usize, u64)> {
         let mut found = Vec::new();
         for exit in self.code.exits() {
-            for location in self.code.results(exit).into_iter().map(Location::of) {
+            for location in self.code.results(exit).into_iter().map(Location::Register) {
                 let writers = self.definitions.reaching(&self.code, exit, location);
                 for &at in writers.iter().flatten() {
-                    let copy = self.code.instructions()[at];
-                    if copy.mnemonic() == Mnemonic::Mov
-                        && copy.op1_kind() == OpKind::Register
+                    if let Some(own) = self.code.instructions()[at].moved()
                         && matches!(
-                            self.definitions.origins(&self.code, at, Location::of(copy.op1_register()))[..],
+                            self.definitions.origins(&self.code, at, Location::Register(own))[..],
                             [(None, _)]
                         )
                     {
@@ -74,12 +69,11 @@ impl<C: Code> Formulas<C> {
         let instruction = self.code.instructions()[branch];
         let (subject, limit, is_exact) =
             match self.definitions.reaching(&self.code, branch, Location::Flags)[..] {
-                [Some(at)] if instruction.mnemonic() != Mnemonic::Call => {
+                [Some(at)] if instruction.op() != Op::Call => {
                     let (test, is_exact) =
                         (self.code.instructions()[at], self.is_exact(at, EXPRESSION_DEPTH_MAX));
                     let flags = self.result(at, Location::Flags).number();
-                    let has_limit = matches!(test.mnemonic(), Mnemonic::Cmp | Mnemonic::Test)
-                        && test.try_immediate(1).is_ok();
+                    let has_limit = test.is_test() && test.number(1).is_some();
                     (
                         if self.is_skippable(at) {
                             OPAQUE
@@ -94,12 +88,11 @@ impl<C: Code> Formulas<C> {
                 }
                 _ => (0, 0, false),
             };
-        let mut negated = instruction;
-        negated.negate_condition_code();
-        let outcome = |(side, next): (usize, &usize)| match instruction.is_jcc_short_or_near() {
-            true if *next == branch + 1 => negated.condition_code() as u64,
-            true => instruction.condition_code() as u64,
-            false => fingerprint(side).into(),
+        let outcome = |(side, next): (usize, &usize)| match instruction.condition() {
+            Some((own, holds)) if instruction.is_branch() => {
+                fingerprint((own, holds != (*next == branch + 1)))
+            }
+            _ => fingerprint(side),
         };
         self.code.successors()[branch]
             .iter()
@@ -114,27 +107,26 @@ impl<C: Code> Formulas<C> {
 
     /// A fingerprint of the last operations before a branch, whichever side or operand comes first.
     fn tested(&mut self, branch: usize, follows_merges: bool) -> u64 {
-        use ConditionCode as Cc;
-        let mut negated = self.code.instructions()[branch];
-        negated.negate_condition_code();
-        let comparison = negated.condition_code().min(self.code.instructions()[branch].condition_code());
+        let relation = Some(self.code.instructions()[branch])
+            .filter(Instruction::is_branch)
+            .and_then(|own| own.condition());
         let writers = self.definitions.reaching(&self.code, branch, Location::Flags);
-        let (&[Some(at)], true) = (&writers[..], negated.is_jcc_short_or_near()) else { return 0 };
+        let (&[Some(at)], Some((comparison, _))) = (&writers[..], relation) else { return 0 };
         let test = self.code.instructions()[at];
-        let is_first = |input: &Location| match test.op0_kind() {
-            OpKind::Memory => *input != Location::of(test.op1_register()),
-            _ => *input == Location::of(test.op0_register()),
+        let is_first = |input: &Location| {
+            let is = |operand| Some(*input) == test.register(operand).map(Location::Register);
+            if test.is_memory(0) { !is(1) } else { is(0) }
         };
         let sides: [Vec<_>; 2] = self.inputs(at).into_iter().partition(is_first).into();
         let [mut left, mut right] =
             sides.map(|inputs| self.leading_to(at, inputs, follows_merges, OPERATIONS_DEPTH_MAX));
         let own = self.operations(at);
         // A load counts for its operand, also if it is a part of the test.
-        if test.op0_kind() == OpKind::Memory { &mut left } else { &mut right }.extend(own.iter().skip(1));
+        if test.is_memory(0) { &mut left } else { &mut right }.extend(own.iter().skip(1));
         let (comparison, sides) = match comparison {
-            Cc::le => (Cc::l, [right, left]),
-            Cc::be => (Cc::b, [right, left]),
-            Cc::e if right < left => (Cc::e, [right, left]),
+            Relation::NotGreater => (Relation::Less, [right, left]),
+            Relation::NotAbove => (Relation::Below, [right, left]),
+            Relation::Equal if right < left => (Relation::Equal, [right, left]),
             _ => (comparison, [left, right]),
         };
         fingerprint((own.first(), comparison, sides)).into()
@@ -159,7 +151,7 @@ impl<C: Code> Formulas<C> {
                     Some(writer) if i16::try_from(value as i32).is_err() => {
                         if follows_merges || origins.len() == 1 {
                             found.extend(self.operations(writer));
-                            let is_call = self.code.instructions()[writer].mnemonic() == Mnemonic::Call;
+                            let is_call = self.code.instructions()[writer].op() == Op::Call;
                             let inputs = if depth > 1 && (follows_merges || !is_call) {
                                 self.inputs(writer)
                             } else {
@@ -176,25 +168,18 @@ impl<C: Code> Formulas<C> {
     }
 
     /// The operands of an instruction, with the parts of the address that it loads from.
-    fn inputs(&mut self, at: usize) -> Vec<Location> {
-        let instruction = self.code.instructions()[at];
-        let mut inputs = self.definitions.operands(&self.code, at);
-        let pointers = [instruction.memory_base(), instruction.memory_index()].into_iter();
-        inputs.extend(
-            pointers.filter(|register| register.is_gpr() && self.code.slot(at).is_none()).map(Location::of),
-        );
-        inputs
+    fn inputs(&self, at: usize) -> Vec<Location> {
+        let pointers = self.code.instructions()[at].pointers().filter(|_| self.code.slot(at).is_none());
+        Definitions::operands(&self.code, at).into_iter().chain(pointers.map(Location::Register)).collect()
     }
 
     /// Whether a tested value is constant on some path, which a compiler may then lead past the test.
     fn is_skippable(&mut self, test: usize) -> bool {
-        let register = self.code.instructions()[test].op0_register();
-        register.is_gpr()
-            && self
-                .definitions
-                .origins(&self.code, test, Location::of(register))
-                .into_iter()
-                .any(|(writer, location)| self.origin(writer, location).number() <= 1)
+        let Some(register) = self.code.instructions()[test].register(0).filter(|own| !own.is_vector()) else {
+            return false;
+        };
+        let origins = self.definitions.origins(&self.code, test, Location::Register(register));
+        origins.into_iter().any(|(writer, location)| self.origin(writer, location).number() <= 1)
     }
 
     /// Whether an instruction gets each of its inputs from one expression of parameters, constants and calls.
@@ -212,10 +197,8 @@ impl<C: Code> Formulas<C> {
     /// The offset and the length of a store that is exact in that sense.
     pub(super) fn exact_member(&mut self, at: usize) -> Option<(u64, usize)> {
         let store = self.code.instructions()[at];
-        (store.mnemonic() != Mnemonic::Call
-            && store.memory_base().is_gpr()
-            && self.is_exact(at, EXPRESSION_DEPTH_MAX))
-        .then(|| (store.memory_displacement64(), store.memory_size().size()))
+        (store.op() != Op::Call && store.base().is_some() && self.is_exact(at, EXPRESSION_DEPTH_MAX))
+            .then(|| (store.offset(), store.len()))
     }
 }
 
@@ -223,8 +206,8 @@ impl<C: Code> Formulas<C> {
 pub(super) fn results(formulas: &mut Formulas<impl Code>) -> Vec<(usize, Formula)> {
     let mut writers = Vec::new();
     for exit in formulas.code.exits() {
-        for location in formulas.code.results(exit).into_iter().map(Location::of) {
-            if formulas.code.instructions()[exit].flow_control() == FlowControl::Return {
+        for location in formulas.code.results(exit).into_iter().map(Location::Register) {
+            if formulas.code.instructions()[exit].flow() == Flow::Return {
                 writers.extend(formulas.definitions.origins(&formulas.code, exit, location));
             } else {
                 writers.push((Some(exit), location));
@@ -237,8 +220,8 @@ pub(super) fn results(formulas: &mut Formulas<impl Code>) -> Vec<(usize, Formula
 /// The conditional jumps, and the calls that return.
 pub(super) fn branches_and_calls(code: &impl Code) -> (Vec<usize>, Vec<usize>) {
     let all = code.instructions();
-    let returning = (0..all.len())
-        .filter(|at| all[*at].mnemonic() == Mnemonic::Call && !code.successors()[*at].is_empty());
-    let tails = code.exits().into_iter().filter(|at| all[*at].flow_control() != FlowControl::Return);
-    ((0..all.len()).filter(|at| all[*at].is_jcc_short_or_near()).collect(), returning.chain(tails).collect())
+    let returning =
+        (0..all.len()).filter(|at| all[*at].op() == Op::Call && !code.successors()[*at].is_empty());
+    let tails = code.exits().into_iter().filter(|at| all[*at].flow() != Flow::Return);
+    ((0..all.len()).filter(|at| all[*at].is_branch()).collect(), returning.chain(tails).collect())
 }

@@ -1,11 +1,21 @@
 //! The contents of an entity: its fields, and whether its code can be decoded.
 
-use iced_x86::{Decoder, DecoderOptions, Instruction};
-
 use super::{EntityId, EntityKind, Side};
+use crate::arch::{Instruction, Op, decode};
 use crate::fields::{self, Field};
 
 impl Side<'_, '_> {
+    /// The instructions of a function without its fragments, or of one of those.
+    pub(crate) fn instructions(&self, id: EntityId) -> impl Iterator<Item = Instruction> {
+        decode(self.bytes(id).unwrap_or_default(), self.entity(id).address)
+    }
+
+    /// The one that has a field.
+    pub(crate) fn instruction_with(&self, id: EntityId, field: &Field) -> Option<Instruction> {
+        self.instructions(id)
+            .find(|one| one.end().wrapping_sub(self.entity(id).address) == u64::from(field.end))
+    }
+
     /// The fields of a function's code, ascending. Internal branches are not fields.
     pub(crate) fn code_fields(&self, id: EntityId) -> Vec<Field> {
         let Some(bytes) = self.bytes(id) else { return Vec::new() };
@@ -25,10 +35,11 @@ impl Side<'_, '_> {
     /// boundaries of all later ones.
     pub(crate) fn unreadable(&self, id: EntityId) -> Option<String> {
         let address = self.entity(id).address;
-        let Some(bytes) = self.bytes(id) else { return Some("its code is not in the file".to_owned()) };
-        let decoder = Decoder::with_ip(64, bytes, address, DecoderOptions::NONE);
-        let found = decoder.into_iter().find(Instruction::is_invalid)?;
-        Some(format!("its code can't be decoded at offset {:#x}", found.ip() - address))
+        if self.bytes(id).is_none() {
+            return Some("its code is not in the file".to_owned());
+        }
+        let found = self.instructions(id).find(|one| one.op() == Op::Invalid)?;
+        Some(format!("its code can't be decoded at offset {:#x}", found.start() - address))
     }
 
     /// Whether an entity is a constant that is known by its content and not by its name.

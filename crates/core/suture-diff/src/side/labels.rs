@@ -4,11 +4,11 @@
 //! an untyped label starts a function that extends to the next one. A local label does so only if
 //! control flow never crosses it.
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic};
 use suture_elf::{Build, Section, Symbol, SymbolKind};
 
 use super::{EntityKind, Placed};
-use crate::fields::is_near_branch;
+
+use crate::arch::{Flow, Instruction, Op, decode};
 
 /// The code labels that start functions. `typed` holds the typed symbols, ascending.
 pub(super) fn functions(build: &Build<'_>, typed: &[Placed]) -> Vec<Placed> {
@@ -105,18 +105,17 @@ impl Region {
             is_readable: true,
         };
         let mut is_reached = true;
-        for instruction in Decoder::with_ip(64, bytes, start, DecoderOptions::NONE) {
-            region.is_readable &= !instruction.is_invalid();
+        for instruction in decode(bytes, start) {
+            region.is_readable &= instruction.op() != Op::Invalid;
             // Padding after a terminator is unreachable.
-            let is_padding = matches!(instruction.mnemonic(), Mnemonic::Nop | Mnemonic::Int3);
-            is_reached = if is_padding { is_reached } else { goes_on(&instruction) };
+            is_reached = if instruction.is_padding() { is_reached } else { instruction.goes_on() };
             if is_reached {
-                region.continued.push(instruction.next_ip());
+                region.continued.push(instruction.end());
             }
-            if !is_near_branch(&instruction) || instruction.flow_control() == FlowControl::Call {
+            let Some(to) = instruction.target().filter(|_| instruction.flow() != Flow::Call) else {
                 continue;
-            }
-            let (from, to) = (instruction.ip(), instruction.near_branch_target());
+            };
+            let from = instruction.start();
             if (start..end).contains(&to) && named.binary_search(&to).is_err() {
                 region.jumps.push((from.min(to), from.max(to)));
             }
@@ -132,59 +131,41 @@ impl Region {
     }
 }
 
-/// Whether control may fall through to the next instruction.
-fn goes_on(instruction: &Instruction) -> bool {
-    let ends = matches!(
-        instruction.flow_control(),
-        FlowControl::Return | FlowControl::UnconditionalBranch | FlowControl::IndirectBranch
-    );
-    !ends && !matches!(instruction.mnemonic(), Mnemonic::Ud2 | Mnemonic::Hlt | Mnemonic::Int3)
-}
-
 /// Where the code at `address` ends, without the padding after it.
 pub(super) fn end_of_code(bytes: &[u8], address: u64) -> u64 {
     let last = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
     let mut end = address;
     let mut is_called = false;
-    for instruction in Decoder::with_ip(64, bytes, address, DecoderOptions::NONE) {
-        let begins = (instruction.ip() - address) as usize;
+    for instruction in decode(bytes, address) {
+        let begins = (instruction.start() - address) as usize;
         if begins >= last {
             break;
         }
         // Keep the return address of a call inside the function, even if the call never returns.
-        if is_called || !matches!(instruction.mnemonic(), Mnemonic::Nop | Mnemonic::Int3) {
-            end = instruction.next_ip();
+        if is_called || !instruction.is_padding() {
+            end = instruction.end();
         }
-        is_called = matches!(instruction.flow_control(), FlowControl::Call | FlowControl::IndirectCall);
+        is_called = instruction.flow() == Flow::Call;
     }
     end
 }
 
 /// How many bytes at the beginning are no-operations, breakpoints or zeros.
-pub(super) fn padding(bytes: &[u8], address: u64) -> u64 {
-    let mut decoder = Decoder::with_ip(64, bytes, address, DecoderOptions::NONE);
+pub(super) fn padding(bytes: &[u8]) -> u64 {
     let mut padding = 0;
-    while decoder.can_decode() {
+    while padding < bytes.len() {
         let rest = &bytes[padding..];
         if rest.starts_with(&[0, 0]) || rest == [0] {
-            let zeros = rest.iter().take_while(|byte| **byte == 0).count();
-            padding += zeros;
-            decoder = Decoder::with_ip(64, &bytes[padding..], address + padding as u64, DecoderOptions::NONE);
+            padding += rest.iter().take_while(|byte| **byte == 0).count();
             continue;
         }
-        let instruction = decoder.decode();
-        if !matches!(instruction.mnemonic(), Mnemonic::Nop | Mnemonic::Int3) {
-            break;
-        }
-        padding += instruction.len();
+        let Some(filler) = decode(rest, 0).next().filter(Instruction::is_padding) else { break };
+        padding += filler.end() as usize;
     }
     padding as u64
 }
 
 /// Whether control may fall through the end of the code.
 pub(super) fn runs_on(bytes: &[u8], address: u64) -> bool {
-    Decoder::with_ip(64, bytes, address, DecoderOptions::NONE)
-        .into_iter()
-        .last()
-        .is_some_and(|last| goes_on(&last))
+    decode(bytes, address).last().is_some_and(|last| last.goes_on())
 }

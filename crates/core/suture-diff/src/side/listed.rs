@@ -7,10 +7,10 @@
 //! changes in their tails. So a table is accepted only if code refers to it and has a matching
 //! bounds check.
 
-use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic};
 use suture_elf::relocations::kind;
 
 use super::{EntityId, Side};
+use crate::arch::Op;
 
 /// Length of an entry, in bytes.
 const ENTRY_LEN: u64 = 4;
@@ -53,16 +53,9 @@ fn entries(side: &Side<'_, '_>, table: u64) -> Option<Vec<u64>> {
 
 /// Whether a function has a bounds check or mask for `count` entries.
 fn checks_for(side: &Side<'_, '_>, function: EntityId, count: u64) -> bool {
-    let Some(bytes) = side.bytes(function) else { return false };
-    let checks = |instruction: &Instruction| {
-        let last = instruction.op_count().saturating_sub(1);
-        let bound = || instruction.try_immediate(last).ok();
-        match instruction.mnemonic() {
-            Mnemonic::Cmp => bound().is_some_and(|bound| bound == count || bound == count - 1),
-            Mnemonic::And => bound() == Some(count - 1),
-            _ => false,
-        }
-    };
-    let decoder = Decoder::with_ip(64, bytes, side.entity(function).address, DecoderOptions::NONE);
-    decoder.into_iter().any(|instruction| checks(&instruction))
+    side.instructions(function).any(|one| match (one.op(), one.number(1)) {
+        (Op::Compare, Some(bound)) => bound == count || bound == count - 1,
+        (Op::And, Some(bound)) => bound == count - 1,
+        _ => false,
+    })
 }

@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind};
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
-use crate::fields::is_near_branch;
+use crate::arch::{self, Instruction, Op, decode};
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, EntityKind, Side};
 
@@ -41,7 +40,7 @@ impl<'d> Flow<'d> {
         let (mut code, mut targets) = (Vec::new(), BTreeMap::new());
         for part in side.with_fragments(function) {
             let address = side.entity(part).address;
-            code.extend(Decoder::with_ip(64, side.bytes(part)?, address, DecoderOptions::NONE));
+            code.extend(decode(side.bytes(part)?, address));
             for field in side.code_fields(part) {
                 let callee = match referent::referent_through_got(side, &field) {
                     Some(Meaning::Entity(id, 0)) if side.entity(id).kind == EntityKind::Function => {
@@ -53,10 +52,10 @@ impl<'d> Flow<'d> {
                 targets.insert(address + u64::from(field.offset) + u64::from(field.len), callee);
             }
         }
-        code.sort_by_key(Instruction::ip);
-        let entry = code.binary_search_by_key(&side.entity(function).address, Instruction::ip).ok()?;
-        let calls = code.iter().enumerate().filter(|(_, own)| own.mnemonic() == Mnemonic::Call);
-        let calls = calls.filter_map(|(index, own)| Some((index, targets.remove(&own.next_ip())?))).collect();
+        code.sort_by_key(Instruction::start);
+        let entry = code.binary_search_by_key(&side.entity(function).address, Instruction::start).ok()?;
+        let calls = code.iter().enumerate().filter(|(_, own)| own.op() == Op::Call);
+        let calls = calls.filter_map(|(index, own)| Some((index, targets.remove(&own.end())?))).collect();
         Some(Self { code, entry, calls, loaded: targets.into_values().collect() })
     }
 
@@ -67,7 +66,7 @@ impl<'d> Flow<'d> {
     }
 
     pub(super) fn is_call(&self, index: usize) -> bool {
-        self.code[index].mnemonic() == Mnemonic::Call
+        self.code[index].op() == Op::Call
     }
 
     /// Follows all paths from `start`. They end at a trap, and at each call for which `ends` holds.
@@ -87,7 +86,7 @@ impl<'d> Flow<'d> {
     /// Whether no path ends at all, not even at a trap.
     pub(super) fn is_endless(&self) -> bool {
         let reach = self.reach(self.entry, &|_| false);
-        let goes_on = |index: &usize| self.code[*index].flow_control() != FlowControl::Exception;
+        let goes_on = |index: &usize| self.code[*index].flow() != arch::Flow::Trap;
         !reach.leaves && !reach.reached.is_empty() && reach.reached.iter().all(goes_on)
     }
 
@@ -102,32 +101,32 @@ impl<'d> Flow<'d> {
     }
 
     fn successors(&self, index: usize, ends: &dyn Fn(usize) -> bool) -> Vec<Option<usize>> {
-        if self.is_call(index) && ends(index) || self.code[index].flow_control() == FlowControl::Exception {
+        if self.is_call(index) && ends(index) || self.code[index].flow() == arch::Flow::Trap {
             return Vec::new();
         }
         self.jumps(index).unwrap_or_else(|| vec![self.behind(index)])
     }
 
     fn at(&self, address: u64) -> Option<usize> {
-        self.code.binary_search_by_key(&address, Instruction::ip).ok()
+        self.code.binary_search_by_key(&address, Instruction::start).ok()
     }
 
     fn behind(&self, index: usize) -> Option<usize> {
-        self.at(self.code[index].next_ip())
+        self.at(self.code[index].end())
     }
 
     /// Where an instruction goes, if it is a jump or a return. A target outside the function is `None`.
     fn jumps(&self, index: usize) -> Option<Vec<Option<usize>>> {
         let instruction = &self.code[index];
-        let target = || self.at(instruction.near_branch_target());
-        Some(match instruction.flow_control() {
-            FlowControl::UnconditionalBranch if is_near_branch(instruction) => vec![target()],
-            FlowControl::ConditionalBranch => vec![self.behind(index), target()],
-            FlowControl::IndirectBranch if self.is_switch(index) => {
-                let begins_block = |index: &usize| self.code[index - 1].flow_control() != FlowControl::Next;
+        let target = instruction.target().and_then(|to| self.at(to));
+        Some(match instruction.flow() {
+            arch::Flow::Jump => vec![target],
+            arch::Flow::Branch => vec![self.behind(index), target],
+            arch::Flow::IndirectJump if self.is_switch(index) => {
+                let begins_block = |index: &usize| self.code[index - 1].flow() != arch::Flow::Next;
                 (1..self.code.len()).filter(begins_block).map(Some).collect()
             }
-            FlowControl::UnconditionalBranch | FlowControl::IndirectBranch | FlowControl::Return => {
+            arch::Flow::IndirectJump | arch::Flow::Return => {
                 vec![None]
             }
             _ => return None,
@@ -138,9 +137,9 @@ impl<'d> Flow<'d> {
     fn is_switch(&self, index: usize) -> bool {
         let before = index.checked_sub(1).map(|index| &self.code[index]);
         before.is_some_and(|sum| {
-            sum.mnemonic() == Mnemonic::Add
-                && sum.op1_kind() == OpKind::Register
-                && sum.op0_register() == self.code[index].op0_register()
+            sum.op() == Op::Add
+                && sum.register(1).is_some()
+                && sum.register(0) == self.code[index].register(0)
         })
     }
 }

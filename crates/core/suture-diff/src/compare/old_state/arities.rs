@@ -4,15 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Mnemonic, Register};
-
-use super::conventions::FLOATS;
 use super::graph::{Graph, Site};
 use super::outputs::Version;
-use crate::dataflow::{reads, writes};
 
-pub(super) const ARGUMENTS: [Register; 6] =
-    [Register::RDI, Register::RSI, Register::RDX, Register::RCX, Register::R8, Register::R9];
+use crate::arch::{Flow, Instruction, Op, Register};
 
 /// The callees of one function.
 pub(super) struct Arities {
@@ -23,16 +18,16 @@ pub(super) struct Arities {
 
 impl Arities {
     pub(super) fn of(version: Version<'_, '_>) -> Self {
-        let graph = version.program.graph(version.function);
+        let graph = version.graph();
         let names: BTreeMap<_, _> = graph.calls.keys().map(|site| (*site, version.callee(*site))).collect();
         let mut calls: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (site, name) in &names {
             calls.entry(name.clone()).or_default().push(prepared(&graph, *site));
         }
         let count = |(name, calls): (String, Vec<BTreeSet<Register>>)| {
-            // A call through a pointer has no name, and a variadic function gets a count in `al`.
-            let varies = name.is_empty() || calls.iter().any(|set| set.contains(&Register::RAX));
-            let counts = [&ARGUMENTS[..], &FLOATS].map(|registers| {
+            // A call through a pointer has no name, and a variadic function gets a count in a register.
+            let varies = name.is_empty() || calls.iter().any(|set| set.contains(&Register::VARIADIC));
+            let counts = [&Register::ARGUMENTS[..], &Register::FLOATS].map(|registers| {
                 let lasts =
                     calls.iter().map(|set| registers.iter().rposition(|register| set.contains(register)));
                 let last = if varies { lasts.min() } else { lasts.max() };
@@ -57,41 +52,34 @@ impl Arities {
     }
 
     pub(super) fn floats(&self, call: Site) -> &'static [Register] {
-        &FLOATS[..self.names.get(&call).map_or(0, |name| self.counts[name][1])]
+        &Register::FLOATS[..self.names.get(&call).map_or(0, |name| self.counts[name][1])]
     }
 }
 
 /// Whether the instructions after a call take a part of its result from a register.
 pub(super) fn takes_result(graph: &Graph<'_>, call: Site, register: Register) -> bool {
-    let goes_on =
-        |one: &&Instruction| matches!(one.flow_control(), FlowControl::Next | FlowControl::ConditionalBranch);
-    let mut factory = InstructionInfoFactory::new();
+    let goes_on = |one: &&Instruction| matches!(one.flow(), Flow::Next | Flow::Branch);
     let first = graph.code[call + 1..].iter().take_while(goes_on).find_map(|one| {
-        let own = factory
-            .info(one)
-            .used_registers()
-            .iter()
-            .filter(|used| used.register().full_register() == register);
         // A conversion merges its result into a register, and a push may only align the stack.
-        let is_input = !matches!(one.mnemonic(), Mnemonic::Push | Mnemonic::Cvtsi2sd | Mnemonic::Cvtsi2ss);
-        own.map(|used| is_input && reads(used.access())).max()
+        let is_input = one.op() != Op::Push && !one.merges();
+        one.registers()
+            .iter()
+            .filter(|(own, _)| *own == register)
+            .map(|(_, access)| is_input && access.reads)
+            .max()
     });
     first == Some(true)
 }
 
 /// The registers that the instructions before a call set, and that none of them reads afterwards.
 fn prepared(graph: &Graph<'_>, call: Site) -> BTreeSet<Register> {
-    let (mut found, mut used, mut factory) =
-        (BTreeSet::new(), BTreeSet::new(), InstructionInfoFactory::new());
-    let before = graph.code[..call].iter().rev().take_while(|one| one.flow_control() == FlowControl::Next);
+    let (mut found, mut used) = (BTreeSet::new(), BTreeSet::new());
+    let before = graph.code[..call].iter().rev().take_while(|one| one.flow() == Flow::Next);
     for instruction in std::iter::once(&graph.code[call]).chain(before) {
-        let (info, register) = (factory.info(instruction), instruction.op0_register().full_register());
         // A compiler may pop into any register to free a slot.
-        if writes(info.op0_access()) && !used.contains(&register) && !instruction.is_stack_instruction() {
-            found.insert(register);
-        }
-        let inputs = info.used_registers().iter().filter(|one| reads(one.access()));
-        used.extend(inputs.map(|one| one.register().full_register()));
+        let is_set = instruction.has_result() && instruction.op() != Op::Pop;
+        found.extend(instruction.register(0).filter(|own| is_set && !used.contains(own)));
+        used.extend(instruction.registers().iter().filter(|(_, access)| access.reads).map(|(own, _)| *own));
     }
     found
 }

@@ -4,12 +4,11 @@
 //! state 1 panics because the future has ended, and each state from 3 on resumes an `await`, in the order of the source.
 //! That function is often inlined into the executor, and tokio gets a copy for each of its schedulers.
 
-use iced_x86::{FlowControl, Instruction, Mnemonic};
-
 use super::graph::{Graph, Site};
-use super::index::{member_offset, reads_memory};
+
 use super::program::{Program, Wait};
 use super::values::Store;
+use crate::arch::{Flow, Instruction};
 use crate::side::EntityId;
 
 /// Whether a function belongs to an executor, whose loops poll the same future again.
@@ -77,11 +76,9 @@ pub(super) fn keeps_bound(program: &Program<'_, '_>, function: EntityId, store: 
     let resumed = graph.reach(graph.entry, &|from, _| from != store.site);
     let is_served = |site: Site| {
         let after = graph.after(site);
-        resumed[site]
-            && !after[store.site]
-            && program.loops(function).iter().any(|sites| sites.contains(&site))
+        resumed[site] && !after[store.site] && program.is_repeated(function, site)
     };
-    let reads = |one: &Instruction| member_offset(one) == Some(store.offset as u64) && reads_memory(one);
+    let reads = |one: &Instruction| one.member_offset() == Some(store.offset as u64) && one.reads_memory();
     graph.code.iter().enumerate().any(|(site, one)| reads(one) && is_served(site))
 }
 
@@ -103,12 +100,12 @@ fn repeated(graph: &Graph<'_>, top: Site, site: Site) -> Vec<bool> {
 fn state_jumps(program: &Program<'_, '_>, function: EntityId) -> Vec<Site> {
     let graph = program.graph(function);
     let is_unknown = |(site, callee): (&Site, &Option<_>)| {
-        callee.is_none() && graph.code[*site].mnemonic() == Mnemonic::Jmp
+        callee.is_none() && matches!(graph.code[*site].flow(), Flow::Jump | Flow::IndirectJump)
     };
     let is_on_state = |jump: &Site| {
         let [_, ended, _, _, ..] = graph.next[*jump][..] else { return false };
         let panic = graph.calls.range(ended..).next();
-        graph.code[*jump].flow_control() == FlowControl::IndirectBranch
+        graph.code[*jump].flow() == Flow::IndirectJump
             && panic.is_some_and(|(call, _)| program.callee(function, *call).contains("async_fn_resumed"))
     };
     let mut jumps: Vec<_> = (0..graph.code.len()).filter(is_on_state).collect();

@@ -5,14 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{Instruction, Mnemonic, OpKind, Register};
-
 use super::graph::{Graph, Site};
 use super::members::{Location, location};
 use super::outputs::Version;
 use super::repairs::{Hooks, may_repair};
 use super::results::Change;
-use crate::names;
+use crate::arch::{Instruction, Op, Register};
 
 /// A callee of at most so many bytes counts as a part of its caller, as `get` and `put` do.
 const HELPER_LEN_MAX: u64 = 128;
@@ -53,7 +51,7 @@ impl Balance {
             .chain(after.keys())
             .map(|count| (*count, direction(&after, count) - direction(&before, count)));
         // In Rust, a reference or a lock that outlives a call is held by a value, whose type would change.
-        let is_rust = names::is_rust(change.old.program.side.entity(change.old.function).name);
+        let is_rust = change.old.program.is_rust(change.old.function);
         let is_own = |id| !is_of_rust_runtime(&versions[0].program.name(id));
         let is_open = |count: &Word| match count.location.0 {
             // Old code never sees it, so a revert needs no correction.
@@ -86,13 +84,13 @@ impl Balance {
 
 /// Whether an instruction writes a lock that a changed function waits for. The switch waits until such a lock is free.
 pub(super) fn writes_lock(version: Version<'_, '_>, site: Site, changes: &[Change<'_, '_>]) -> bool {
-    let Some(written) = word(version, &version.program.graph(version.function).code[site]) else {
+    let Some(written) = word(version, &version.graph().code[site]) else {
         return false;
     };
     changes.iter().flat_map(|change| [change.old, change.new]).any(|taker| {
-        let graph = taker.program.graph(taker.function);
+        let graph = taker.graph();
         let exchanges = |at: &Site| {
-            matches!(graph.code[*at].mnemonic(), Mnemonic::Xchg | Mnemonic::Cmpxchg)
+            matches!(graph.code[*at].op(), Op::Exchange | Op::CompareExchange)
                 && word(taker, addressing(&graph.code[..=*at])) == Some(written)
         };
         let only_tries = |sites: &BTreeSet<Site>| {
@@ -133,22 +131,19 @@ fn directions(version: Version<'_, '_>) -> BTreeMap<Word, i32> {
 /// The 1 or -1 that the last instruction adds to memory outside the frame.
 fn step(code: &[Instruction]) -> Option<i32> {
     let (last, before) = code.split_last()?;
-    if last.op0_kind() != OpKind::Memory || (last.memory_displacement64() as i64) < 0 {
+    if !last.is_memory(0) || (last.offset() as i64) < 0 {
         return None;
     }
-    let source = || definition(before, last.op1_register());
-    let amount = match (last.mnemonic(), last.op1_kind()) {
-        (Mnemonic::Xadd, _) => source()?.0.try_immediate(1).ok()? as i32,
-        (Mnemonic::Mov, OpKind::Register) => {
+    let source = || definition(before, last.register(1)?);
+    let amount = match last.op() {
+        Op::FetchAdd => source()?.0.number(1)? as i32,
+        Op::Move => {
             let (sum, earlier) = source()?;
-            let summand =
-                if sum.mnemonic() == Mnemonic::Lea { sum.memory_base() } else { sum.op0_register() };
-            let (amount, (load, _)) = (added(sum)?, definition(earlier, summand)?);
-            let is_update = load.op1_kind() == OpKind::Memory
-                && load.memory_displacement64() == last.memory_displacement64();
-            is_update.then_some(amount)?
+            let (load, _) =
+                definition(earlier, if sum.op() == Op::Address { sum.base() } else { sum.register(0) }?)?;
+            sum.added().filter(|_| load.is_memory(1) && load.offset() == last.offset())?
         }
-        _ => added(last)?,
+        _ => last.added()?,
     };
     matches!(amount, 1 | -1).then_some(amount)
 }
@@ -156,8 +151,7 @@ fn step(code: &[Instruction]) -> Option<i32> {
 /// The last instruction that sets a register, and those before it.
 fn definition(code: &[Instruction], register: Register) -> Option<(&Instruction, &[Instruction])> {
     let sets = |one: &Instruction| {
-        one.op0_register().full_register() == register.full_register()
-            && !matches!(one.mnemonic(), Mnemonic::Test | Mnemonic::Cmp | Mnemonic::Push | Mnemonic::Pop)
+        one.register(0) == Some(register) && !one.is_test() && !matches!(one.op(), Op::Push | Op::Pop)
     };
     code[..=code.iter().rposition(sets)?].split_last()
 }
@@ -165,32 +159,19 @@ fn definition(code: &[Instruction], register: Register) -> Option<(&Instruction,
 /// The instruction that names the memory of the last one. Before a loop, a compiler may compute its address.
 fn addressing(code: &[Instruction]) -> &Instruction {
     let (before, last) = (&code[..code.len() - 1], &code[code.len() - 1]);
-    let sum = definition(before, last.memory_base()).map(|(sum, _)| sum);
-    sum.filter(|sum| sum.mnemonic() == Mnemonic::Lea && last.memory_displacement64() == 0).unwrap_or(last)
-}
-
-fn added(instruction: &Instruction) -> Option<i32> {
-    let immediate = || instruction.try_immediate(1).ok().map(|number| number as i32);
-    match instruction.mnemonic() {
-        Mnemonic::Inc => Some(1),
-        Mnemonic::Dec => Some(-1),
-        Mnemonic::Add => immediate(),
-        Mnemonic::Sub => immediate()?.checked_neg(),
-        Mnemonic::Lea => Some(instruction.memory_displacement64() as i32),
-        _ => None,
-    }
+    let sum = last.base().and_then(|base| Some(definition(before, base)?.0));
+    sum.filter(|sum| sum.op() == Op::Address && last.offset() == 0).unwrap_or(last)
 }
 
 /// The words that a function changes atomically before it waits for a lock, and those that it writes if it never waits.
 fn words(version: Version<'_, '_>) -> [BTreeSet<Word>; 2] {
     let Version { program, function, .. } = version;
     let graph = program.graph(function);
-    let is_atomic = |one: &&Instruction| one.has_lock_prefix() || one.mnemonic() == Mnemonic::Xchg;
+
     let atomic: BTreeSet<_> =
-        graph.code.iter().filter(is_atomic).filter_map(|one| word(version, one)).collect();
+        graph.code.iter().filter(|one| one.is_atomic()).filter_map(|one| word(version, one)).collect();
     let blocks = |site: &Site| {
-        matches!(graph.code[*site].mnemonic(), Mnemonic::Pause | Mnemonic::Syscall)
-            || matches!(program.callee(function, *site), "syscall" | "sched_yield")
+        graph.code[*site].may_wait() || matches!(program.callee(function, *site), "syscall" | "sched_yield")
     };
     if !atomic.is_empty()
         && program.loops(function).iter().any(|sites| sites.iter().any(blocks) || spins(&graph, sites))
@@ -206,11 +187,8 @@ fn words(version: Version<'_, '_>) -> [BTreeSet<Word>; 2] {
 
 /// Whether a loop does nothing but read and compare.
 fn spins(graph: &Graph<'_>, sites: &BTreeSet<Site>) -> bool {
-    sites.iter().map(|site| &graph.code[*site]).all(|one| match one.mnemonic() {
-        Mnemonic::Mov | Mnemonic::Movzx => {
-            one.op0_kind() == OpKind::Register && one.op0_register() != one.memory_base()
-        }
-        Mnemonic::Cmp | Mnemonic::Test | Mnemonic::Nop => true,
-        _ => one.is_jcc_short_or_near(),
+    sites.iter().map(|site| &graph.code[*site]).all(|one| match one.op() {
+        Op::Move | Op::Widen => one.register(0).is_some() && one.register(0) != one.base(),
+        own => own == Op::Nothing || one.is_test() || one.is_branch(),
     })
 }

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::{Mnemonic, OpKind, Register};
-
-use super::arities::{ARGUMENTS, takes_result};
-use super::conventions::{FLOATS, result_registers, takes_floats};
+use super::arities::takes_result;
+use super::conventions::{result_registers, takes_floats};
 use super::graph::Site;
 use super::library;
 use super::program::Program;
 use super::values::Source;
+use crate::arch::{Op, Register};
 use crate::names;
 use crate::side::EntityId;
 
@@ -35,17 +34,17 @@ impl CallSite<'_, '_> {
     /// False if the callee is known to have no parameter in a register.
     pub(super) fn may_take(&self, register: Register) -> bool {
         let Some(callee) = self.described() else { return true };
-        if FLOATS.contains(&register) {
+        if Register::FLOATS.contains(&register) {
             return takes_floats(self.program, callee);
         }
         self.program
             .argument_registers(callee)
-            .is_none_or(|count| ARGUMENTS.iter().take(count).any(|own| *own == register))
+            .is_none_or(|count| Register::ARGUMENTS.iter().take(count).any(|own| *own == register))
     }
 
     /// Whether its results may depend on the value in a register.
     pub(super) fn passes_on(&self, register: Register) -> bool {
-        (ARGUMENTS.contains(&register) || FLOATS.contains(&register))
+        (Register::ARGUMENTS.contains(&register) || Register::FLOATS.contains(&register))
             && self.may_take(register)
             && !library::only_transfers(self.name())
     }
@@ -55,18 +54,18 @@ impl CallSite<'_, '_> {
         let offset = slot.wrapping_sub(self.program.graph(self.function).depths()[self.site]);
         self.program.values(self.function).calls.get(&self.site).is_some_and(|call| {
             usize::try_from(offset).is_ok_and(|offset| offset < 8 * call.pushed.len())
-                && self.passes_on(Register::R9)
+                && self.passes_on(Register::ARGUMENTS[Register::ARGUMENTS.len() - 1])
         })
     }
 
     /// The registers with its result. Without a signature, the instructions after the call show them.
     pub(super) fn results(&self) -> Vec<Register> {
         let graph = self.program.graph(self.function);
-        let taken = [Register::RDX, Register::ZMM0]
+        let taken = [Register::RESULTS[0][1], Register::RESULTS[1][0]]
             .into_iter()
             .filter(|register| takes_result(&graph, self.site, *register));
         let declared =
-            self.described().map_or_else(|| vec![Register::RAX], |id| result_registers(self.program, id));
+            self.described().map_or_else(|| vec![Register::RESULT], |id| result_registers(self.program, id));
         declared.into_iter().chain(taken).collect()
     }
 
@@ -91,17 +90,17 @@ impl CallSite<'_, '_> {
                 .filter_map(|(at, one)| Some((one, graph.slot(at).filter(|slot| *slot > start)?)))
         };
         let end = accesses()
-            .filter(|(one, _)| one.mnemonic() == Mnemonic::Lea)
+            .filter(|(one, _)| one.op() == Op::Address)
             .map(|(_, slot)| slot)
             .min()
             .unwrap_or(i64::MAX);
         let mut found: BTreeSet<_> =
             accesses().map(|(_, slot)| slot).filter(|slot| *slot < end).chain([start]).collect();
         for (one, slot) in accesses() {
-            if one.op0_kind() == OpKind::Memory
-                && !matches!(one.mnemonic(), Mnemonic::Cmp | Mnemonic::Test)
-                && !one.op1_register().is_vector_register()
-                && one.try_immediate(1).ok() != Some(0)
+            if one.is_memory(0)
+                && !one.is_test()
+                && !one.register(1).is_some_and(Register::is_vector)
+                && one.number(1) != Some(0)
             {
                 found.remove(&slot);
             }
@@ -121,8 +120,11 @@ impl CallSite<'_, '_> {
     /// The slots whose addresses it gets, so that it may read or fill them.
     pub(super) fn objects(&self) -> Vec<i64> {
         let values = self.program.values(self.function);
-        let arguments =
-            values.calls.get(&self.site).into_iter().flat_map(|call| call.arguments.iter().zip(ARGUMENTS));
+        let arguments = values
+            .calls
+            .get(&self.site)
+            .into_iter()
+            .flat_map(|call| call.arguments.iter().zip(Register::ARGUMENTS));
         arguments
             .filter_map(|(value, register)| match value[..] {
                 [Source::Frame(start)] if self.passes_on(register) => Some(start),

@@ -4,16 +4,16 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use iced_x86::{Instruction, Register};
 use suture_elf::Slot;
 
-use super::arities::{ARGUMENTS, Arities};
+use super::arities::Arities;
 use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
 use super::outputs::Version;
 use super::tracer::literal;
 use super::values::Source;
 use super::{async_main, library};
+use crate::arch::{Instruction, Register};
 use crate::formulas::{Code, Output, fingerprint};
 use crate::names;
 
@@ -64,7 +64,7 @@ impl<'a, 'd> Function<'a, 'd> {
 
     /// Whether a store may copy what a call has left in the frame, before another call replaces it.
     fn stores_output(&self, call: Site) -> bool {
-        let (values, outputs) = (self.version.program.values(self.version.function), self.outputs(call));
+        let (values, outputs) = (self.version.values(), self.outputs(call));
         outputs.iter().any(|Output { slots, .. }| {
             let replaces = |at: Site| {
                 at != call
@@ -115,7 +115,7 @@ impl Code for Function<'_, '_> {
     }
 
     fn results(&self, _: Site) -> Vec<Register> {
-        Vec::from_iter(self.version.program.has_result(self.version.function).then_some(Register::RAX))
+        Vec::from_iter(self.version.program.has_result(self.version.function).then_some(Register::RESULT))
     }
 
     fn successors(&self) -> &[Vec<Site>] {
@@ -136,7 +136,7 @@ impl Code for Function<'_, '_> {
         }
         let instruction = &self.graph.code[at];
         let address = operand_address(self.version.program.side, instruction)?;
-        Some(self.symbol_at(address, instruction.memory_size().size()))
+        Some(self.symbol_at(address, instruction.len()))
     }
 
     fn immediate_symbol(&self, at: Site) -> Option<u32> {
@@ -164,13 +164,13 @@ impl Code for Function<'_, '_> {
         let set = call.arguments.iter().take_while(|value| !value.is_empty()).count();
         (0..set.max(self.arities.at(at)))
             .filter(is_read)
-            .map(|number| ARGUMENTS[number])
+            .map(|number| Register::ARGUMENTS[number])
             .chain(self.arities.floats(at).iter().copied())
             .collect()
     }
 
     fn possible_arguments(&self, _: Site) -> Vec<Register> {
-        ARGUMENTS.to_vec()
+        Register::ARGUMENTS.to_vec()
     }
 
     fn copied(&self, at: Site) -> Option<[Register; 2]> {
@@ -179,7 +179,8 @@ impl Code for Function<'_, '_> {
             .calls
             .contains_key(&at)
             .then(|| self.version.program.callee(self.version.function, at))?;
-        (library::copies(name) && !name.contains("printf")).then_some([Register::RDI, Register::RSI])
+        (library::copies(name) && !name.contains("printf"))
+            .then_some([Register::ARGUMENTS[0], Register::ARGUMENTS[1]])
     }
 
     fn referenced(&self, at: Site) -> Vec<i64> {
@@ -241,6 +242,6 @@ impl Code for Function<'_, '_> {
     }
 
     fn returns_in(&self, _: Site, register: Register) -> bool {
-        [Register::RAX, Register::RDX, Register::ZMM0, Register::ZMM1].contains(&register)
+        Register::RESULTS.as_flattened().contains(&register)
     }
 }

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::Register::{self, RAX, RDX, ZMM0, ZMM1, ZMM2, ZMM3, ZMM4, ZMM5, ZMM6, ZMM7};
 use suture_elf::debug::{DebugInfo, EntryId, MemberPosition, Shape};
 
 use super::program::Program;
-use crate::names;
+use crate::arch::Register;
 use crate::side::EntityId;
 use crate::types::bare;
 
-pub(super) const FLOATS: [Register; 8] = [ZMM0, ZMM1, ZMM2, ZMM3, ZMM4, ZMM5, ZMM6, ZMM7];
 /// `DW_ATE_complex_float` and `DW_ATE_float`.
 const FLOAT_ENCODINGS: [u8; 2] = [3, 4];
 /// A longer value is passed in memory, in bytes.
@@ -92,22 +90,19 @@ impl Layout {
 
 /// The registers with the result of a function, or with its address.
 pub(super) fn result_registers(program: &Program<'_, '_>, function: EntityId) -> Vec<Register> {
-    let entity = program.side.entity(function);
     let typed = || {
-        let debug = program.debug?;
-        let Some(result) = debug.signature_at(entity.address).ok()??.result else { return Some(Vec::new()) };
-        let mut free = [[RAX, RDX], [ZMM0, ZMM1]].map(IntoIterator::into_iter);
-        let classes = Layout::of(debug, Some(result))?.classes(names::is_rust(entity.name));
+        let Some(result) = program.signature(function)?.result else { return Some(Vec::new()) };
+        let mut free = Register::RESULTS.map(IntoIterator::into_iter);
+        let classes = Layout::of(program.debug?, Some(result))?.classes(program.is_rust(function));
         classes.into_iter().map(|is_float| free[usize::from(is_float)].next()).collect()
     };
-    typed().unwrap_or_else(|| vec![RAX])
+    typed().unwrap_or_else(|| vec![Register::RESULT])
 }
 
-/// Whether a function may have a parameter in one of [`FLOATS`].
+/// Whether a function may have a parameter in a register for floats.
 pub(super) fn takes_floats(program: &Program<'_, '_>, function: EntityId) -> bool {
     let typed = || {
-        let debug = program.debug?;
-        let signature = debug.signature_at(program.side.entity(function).address).ok()??;
+        let (debug, signature) = (program.debug?, program.signature(function)?);
         let layouts = signature.parameters.iter().filter_map(|own| Layout::of(debug, *own));
         Some(layouts.flat_map(|layout| layout.scalars).any(|scalar| scalar.is_float))
     };

@@ -78,9 +78,7 @@ pub(super) fn dropped(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option
     // The fix or the compiler may have moved a part of the function into a new one.
     let helper = |site| new.program.local_callee(new.function, site).filter(|id| (new.to_old)(*id).is_none());
     let mut still_called = BTreeSet::new();
-    for function in
-        new.program.graph(new.function).calls.keys().filter_map(|site| helper(*site)).chain([new.function])
-    {
+    for function in new.graph().calls.keys().filter_map(|site| helper(*site)).chain([new.function]) {
         let part = Version { function, ..new };
         still_called.extend(new.program.graph(function).calls.keys().map(|site| part.callee(*site)));
     }

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::Mnemonic;
-
 use super::graph::Site;
 use super::program::Program;
 use super::values::Source;
 use super::{callbacks, library};
+use crate::arch::Relation;
 use crate::side::EntityId;
 
 /// The functions that lead to a stack switch, by direct calls or through pointers.
@@ -44,9 +43,8 @@ fn exchanges_contexts(program: &Program<'_, '_>, function: EntityId) -> bool {
     let named =
         |part| graph.calls.keys().copied().filter(move |site| program.callee(function, *site).contains(part));
     named("setjmp").any(|save| {
-        let if_zero = |from: Site, to: Site| match graph.code[from].mnemonic() {
-            Mnemonic::Je => to != from + 1,
-            Mnemonic::Jne => to == from + 1,
+        let if_zero = |from: Site, to: Site| match graph.code[from].condition() {
+            Some((Relation::Equal, holds)) if graph.code[from].is_branch() => holds == (to != from + 1),
             _ => from == save || !graph.calls.contains_key(&from),
         };
         let reached = graph.reach(save, &if_zero);

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::{Instruction, InstructionInfoFactory, Mnemonic, OpKind, UsedRegister};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::balances::Balance;
@@ -13,9 +12,10 @@ use super::program::{Program, Wait};
 use super::repairs::Hooks;
 use super::results::Change;
 use super::values::{Source, Store, THREAD};
-use crate::dataflow::writes;
+
+use crate::arch::{Instruction, Op};
+use crate::data;
 use crate::side::EntityId;
-use crate::{data, names};
 
 /// The work that one version of a function does and another function may rely on.
 #[derive(Default)]
@@ -85,7 +85,7 @@ fn lock_words(version: Version<'_, '_>) -> Vec<(Constant, bool)> {
 
 /// The offsets of the members that C or C++ code takes as spinlocks, and of those that it clears, whatever their pointers.
 fn flags(Version { program, function, .. }: Version<'_, '_>) -> [BTreeSet<i64>; 2] {
-    if names::is_rust(program.side.entity(function).name) {
+    if program.is_rust(function) {
         return Default::default();
     }
     let (graph, values) = (program.graph(function), program.values(function));
@@ -95,34 +95,24 @@ fn flags(Version { program, function, .. }: Version<'_, '_>) -> [BTreeSet<i64>; 
     let clears = |store: &&Store| store.value.contains(&Source::Number(0)) && !takes(store);
     // The compiler may have added the offset to the pointer before.
     let offset = |store: &Store| {
-        let added =
-            |source: &Source| if let Source::Number(number) = source { Some(*number as i64) } else { None };
-        store.base.iter().filter_map(added).fold(store.offset, i64::wrapping_add)
+        store.base.iter().filter_map(Source::number).fold(store.offset, i64::wrapping_add_unsigned)
     };
     [members().filter(takes).map(offset).collect(), members().filter(clears).map(offset).collect()]
 }
 
 fn is_exchange(program: &Program<'_, '_>, function: EntityId, store: &Store) -> bool {
-    let mnemonic = program.graph(function).code[store.site].mnemonic();
-    matches!(mnemonic, Mnemonic::Xchg | Mnemonic::Cmpxchg | Mnemonic::Bts)
-        && program.loops(function).iter().any(|sites| sites.contains(&store.site))
+    matches!(program.graph(function).code[store.site].op(), Op::Exchange | Op::CompareExchange | Op::FetchSet)
+        && program.is_repeated(function, store.site)
 }
 
 /// Whether the last instruction exchanges with a register that holds the constant 1.
 fn is_set_to_one(code: &[Instruction]) -> bool {
     let Some((exchange, before)) = code.split_last() else { return false };
-    let (mut factory, mut register) =
-        (InstructionInfoFactory::new(), exchange.op1_register().full_register());
-    for instruction in before.iter().rev() {
-        let is_written =
-            |used: &UsedRegister| used.register().full_register() == register && writes(used.access());
-        if !factory.info(instruction).used_registers().iter().any(is_written) {
-            continue;
-        }
-        match (instruction.mnemonic(), instruction.op1_kind()) {
-            (Mnemonic::Mov, OpKind::Register) => register = instruction.op1_register().full_register(),
-            (Mnemonic::Mov, _) => return instruction.try_immediate(1).is_ok_and(|value| value == 1),
-            _ => return false,
+    let mut register = exchange.register(1);
+    for one in before.iter().rev() {
+        if one.registers().iter().any(|(own, access)| Some(*own) == register && access.writes) {
+            let Some(moved) = one.moved() else { return one.op() == Op::Move && one.number(1) == Some(1) };
+            register = Some(moved);
         }
     }
     false
@@ -132,7 +122,7 @@ fn is_set_to_one(code: &[Instruction]) -> bool {
 fn member(Version { program, function, .. }: Version<'_, '_>, store: &Store) -> Option<Constant> {
     let (debug, address) = (program.debug?, |id| program.side.entity(id).address);
     let pointer = match store.base[..] {
-        [Source::Argument(number)] => *debug.signature_at(address(function)).ok()??.parameters.get(number)?,
+        [Source::Argument(number)] => *program.signature(function)?.parameters.get(number)?,
         [Source::Content((id, 0))] if id != THREAD => debug.variable_at(address(id)).ok()??.type_id,
         _ => None,
     };
@@ -182,12 +172,10 @@ pub(super) fn callers(
                 let pairs = |caller: &EntityId| {
                     let graph = program.graph(*caller);
                     let sites = |of: &BTreeSet<EntityId>| -> Vec<_> {
-                        graph
-                            .calls
-                            .keys()
-                            .copied()
-                            .filter(|site| {
-                                program.local_callee(*caller, *site).is_some_and(|id| of.contains(&id))
+                        let calls = graph.calls.keys().copied();
+                        calls
+                            .filter(|at| {
+                                program.local_callee(*caller, *at).is_some_and(|id| of.contains(&id))
                             })
                             .collect()
                     };

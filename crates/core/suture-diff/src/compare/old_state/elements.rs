@@ -1,13 +1,12 @@
 //! Distinguishes a write to an element of an array or a table from one that fills a buffer or a new object.
 
-use iced_x86::{Mnemonic, OpKind, Register};
-
 use super::graph::Site;
 use super::library;
 use super::outputs::Version;
 use super::results::Change;
 use super::values::{Source, THREAD};
 use super::writes::{Write, pointers};
+use crate::arch::Op;
 
 /// The size of a result with a pointer, such as the entry of a map.
 const OUTPUT_LEN_MAX: i64 = 32;
@@ -15,8 +14,8 @@ const OUTPUT_LEN_MAX: i64 = 32;
 impl Write {
     /// Whether it sets a member in the elements of an array or a list. A cursor in a buffer only has small offsets and steps.
     pub(super) fn sets_element(&self, version: Version<'_, '_>) -> bool {
-        let store = version.program.graph(version.function).code[self.site];
-        let is_member = self.offset <= -8 || self.offset >= 8 && store.memory_index() == Register::None;
+        let store = version.graph().code[self.site];
+        let is_member = self.offset <= -8 || self.offset >= 8 && store.index().is_none();
         !self.is_work
             && !self.base.contains(&Source::Result(self.site))
             && match self.len {
@@ -32,13 +31,9 @@ impl Write {
         self.len.filter(|len| {
             *len <= 8 && self.steps() > 0 && self.callees.is_empty() && pointers(&self.base) == 1
         })?;
-        let (graph, loops) =
-            (version.program.graph(version.function), version.program.loops(version.function));
+        let (graph, loops) = (version.graph(), version.program.loops(version.function));
         let store = graph.code[self.site];
-        let moving = [
-            store.memory_base(),
-            if store.memory_index_scale() == 1 { store.memory_index() } else { Register::None },
-        ];
+        let moving = [store.base(), store.index().filter(|_| store.scale() == 1)];
         let own = loops.iter().find(|sites| sites.contains(&self.site));
         let round = own
             .or_else(|| {
@@ -47,16 +42,14 @@ impl Write {
             .iter()
             .map(|site| &graph.code[*site]);
         let mut steps = round.filter(|one| {
-            one.mnemonic() == Mnemonic::Add
-                && one.op0_kind() == OpKind::Register
-                && moving.contains(&one.op0_register())
+            one.op() == Op::Add && one.register(0).is_some() && moving.contains(&one.register(0))
         });
-        steps.find_map(|one| Some(one.try_immediate(1).ok()? as i64).filter(|step| *step > 8))
+        steps.find_map(|one| Some(one.number(1)? as i64).filter(|step| *step > 8))
     }
 
     /// Whether a callee has written its pointer into the frame.
     pub(super) fn is_through_output(&self, version: Version<'_, '_>) -> bool {
-        let values = version.program.values(version.function);
+        let values = version.values();
         let is_lent = |slot: i64| {
             values.calls.values().flat_map(|call| &call.arguments).any(|value| match value[..] {
                 [Source::Frame(start)] => (0..OUTPUT_LEN_MAX).contains(&slot.wrapping_sub(start)),

@@ -1,15 +1,13 @@
 //! The values that a call of `sprintf` or `snprintf` puts into its text.
 
-use iced_x86::{Mnemonic, OpKind};
-
-use super::arities::ARGUMENTS;
 use super::code::Function;
-use super::conventions::FLOATS;
+
 use super::graph::Site;
 use super::index::{immediate_address, operand_address};
 use super::outputs::Version;
 use super::tracer::{digest, literal};
 use super::values::Value;
+use crate::arch::{Op, Register};
 use crate::formulas::{Formula, Formulas};
 
 const FLOAT_LETTERS: &[u8] = b"aAeEfFgG";
@@ -35,13 +33,13 @@ pub(super) fn numbers(
     site: Site,
     formulas: &mut Formulas<Function<'_, '_>>,
 ) -> Vec<Formula> {
-    let ((position, format), graph) = (format(version, site), version.program.graph(version.function));
-    let mut registers = [ARGUMENTS[position + 1..].iter(), FLOATS.iter()];
+    let ((position, format), graph) = (format(version, site), version.graph());
+    let mut registers = [Register::ARGUMENTS[position + 1..].iter(), Register::FLOATS.iter()];
     let mut slots = (graph.depths()[site]..).step_by(8);
     let writer = |slot: i64| {
-        (0..site).rfind(|at| match graph.code[*at].mnemonic() {
-            Mnemonic::Push => graph.depths()[*at] == slot + 8,
-            _ => graph.code[*at].op0_kind() == OpKind::Memory && graph.slot(*at) == Some(slot),
+        (0..site).rfind(|at| match graph.code[*at].op() {
+            Op::Push => graph.depths()[*at] == slot + 8,
+            _ => graph.code[*at].is_memory(0) && graph.slot(*at) == Some(slot),
         })
     };
     let number = |letter: u8| {
@@ -56,7 +54,7 @@ pub(super) fn numbers(
 
 /// The arguments that the format of a call uses, or else the format. An unknown format is taken to use those in registers.
 pub(super) fn printed(version: Version<'_, '_>, site: Site) -> Vec<Value> {
-    let ((position, format), values) = (format(version, site), version.program.values(version.function));
+    let ((position, format), values) = (format(version, site), version.values());
     let call = &values.calls[&site];
     match format.map(|text| conversions(text).iter().filter(|letter| !FLOAT_LETTERS.contains(letter)).count())
     {

@@ -3,19 +3,20 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, Register};
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
+use suture_change::paths::reached;
 
 use super::index::{Target, immediate_address, operand_address, target};
-use crate::fields::is_near_branch;
+
+use crate::arch::{Flow, Instruction, Op, Register, has_frame_pointer, jump_tables};
 use crate::side::{EntityId, EntityKind, Side};
 
 /// An instruction, by its position in [`Graph::code`].
 pub(super) type Site = usize;
 
-/// Separates the offsets from `rbp` from those from `rsp`.
-const FROM_RBP: i64 = 1 << 40;
+/// Separates the offsets from the frame pointer from those from the stack pointer.
+const FROM_FRAME_POINTER: i64 = 1 << 40;
 const PRODUCER_DISTANCE_MAX: usize = 32;
 
 pub(super) struct Graph<'d> {
@@ -32,25 +33,12 @@ pub(super) struct Graph<'d> {
     depths: OnceCell<Vec<i64>>,
 }
 
-/// The instructions of a function and its fragments, by address.
-pub(super) fn decode(side: &Side<'_, '_>, function: EntityId) -> Vec<Instruction> {
-    let mut parts: Vec<_> = side.with_fragments(function).collect();
-    parts.sort_unstable();
-    let decoder = |part| {
-        Decoder::with_ip(
-            64,
-            side.bytes(part).unwrap_or_default(),
-            side.entity(part).address,
-            DecoderOptions::NONE,
-        )
-    };
-    parts.into_iter().flat_map(decoder).collect()
-}
-
 impl<'d> Graph<'d> {
     /// `returns` says whether anything follows the call of a function.
     pub(super) fn new(side: &Side<'_, 'd>, function: EntityId, returns: &dyn Fn(Target<'d>) -> bool) -> Self {
-        let mut code = decode(side, function);
+        let mut parts: Vec<_> = side.with_fragments(function).collect();
+        parts.sort_unstable();
+        let mut code: Vec<_> = parts.into_iter().flat_map(|part| side.instructions(part)).collect();
         if code.is_empty() {
             code.push(Instruction::default());
         }
@@ -65,11 +53,7 @@ impl<'d> Graph<'d> {
             depths: OnceCell::new(),
         };
         graph.entry = graph.at(side.entity(function).address).unwrap_or(0);
-        let sets_up_frame = |pair: &[Instruction]| {
-            pair[0].mnemonic() != Mnemonic::Sub
-                && (pair[1].op0_register(), pair[1].op1_register()) == (Register::RBP, Register::RSP)
-        };
-        graph.has_frame_pointer = graph.code[graph.entry..].windows(2).take(4).any(sets_up_frame);
+        graph.has_frame_pointer = has_frame_pointer(&graph.code[graph.entry..]);
         // Before a loop, a compiler loads the functions that it calls there into registers.
         let (mut loaded, mut used) = (BTreeMap::new(), BTreeSet::new());
         for site in 0..graph.code.len() {
@@ -79,22 +63,15 @@ impl<'d> Graph<'d> {
                     immediate_address(side, &instruction).or_else(|| operand_address(side, &instruction))?;
                 target(side, address).filter(|found| !matches!(found, Target::Local(id) if side.entity(*id).kind == EntityKind::Object))
             };
-            let flow = instruction.flow_control();
+            let (flow, register, is_call) =
+                (instruction.flow(), instruction.register(0), instruction.op() == Op::Call);
             let mut next = match flow {
-                FlowControl::IndirectBranch => graph.cases(side, site),
-                FlowControl::Call => Vec::new(),
-                _ if is_near_branch(&instruction) => {
-                    Vec::from_iter(graph.at(instruction.near_branch_target()))
-                }
-                _ => Vec::new(),
+                Flow::IndirectJump => graph.cases(side, site),
+                Flow::Call => Vec::new(),
+                _ => Vec::from_iter(instruction.target().and_then(|to| graph.at(to))),
             };
-            let is_call = instruction.mnemonic() == Mnemonic::Call;
-            let mut continues = instruction.mnemonic() != Mnemonic::Jmp
-                && !matches!(flow, FlowControl::Return | FlowControl::Exception);
-            let register = instruction.op0_register().full_register();
-            if is_call
-                || next.is_empty() && (flow == FlowControl::IndirectBranch || is_near_branch(&instruction))
-            {
+            let mut continues = !matches!(flow, Flow::Jump | Flow::IndirectJump | Flow::Return | Flow::Trap);
+            if is_call || next.is_empty() && (flow == Flow::IndirectJump || instruction.target().is_some()) {
                 let in_register = loaded.get(&register).copied().flatten();
                 used.extend(in_register);
                 let callee = in_register.or_else(named);
@@ -104,15 +81,14 @@ impl<'d> Graph<'d> {
                 } else {
                     graph.exits.push(site);
                 }
-            } else if flow == FlowControl::Return {
+            } else if flow == Flow::Return {
                 graph.exits.push(site);
-            } else if matches!(instruction.mnemonic(), Mnemonic::Mov | Mnemonic::Lea) {
+            } else if matches!(instruction.op(), Op::Move | Op::Address) {
                 let function = named();
                 graph.taken.extend(function);
-                loaded.extend((register != Register::None).then_some((register, function)));
+                loaded.extend(register.is_some().then_some((register, function)));
             }
-            if continues && graph.code.get(site + 1).is_some_and(|after| after.ip() == instruction.next_ip())
-            {
+            if continues && graph.code.get(site + 1).is_some_and(|after| after.start() == instruction.end()) {
                 next.push(site + 1);
             }
             graph.next.push(next);
@@ -122,13 +98,12 @@ impl<'d> Graph<'d> {
     }
 
     pub(super) fn at(&self, address: u64) -> Option<Site> {
-        self.code.binary_search_by_key(&address, Instruction::ip).ok()
+        self.code.binary_search_by_key(&address, Instruction::start).ok()
     }
 
     /// The targets of an indirect jump in the order of its table, if it uses one of addresses or of distances.
     fn cases(&self, side: &Side<'_, '_>, position: Site) -> Vec<Site> {
-        let (jump, before) = (&self.code[position], &self.code[position.saturating_sub(1)]);
-        let read = |table: u64, width: u64| -> Vec<Site> {
+        let read = |(table, width): (u64, u64)| -> Vec<Site> {
             let count = side.next_boundary(table).map_or(u32::MAX.into(), |end| (end - table) / width);
             let case = |number: u64| {
                 let entry = table.checked_add(number * width)?;
@@ -143,20 +118,9 @@ impl<'d> Graph<'d> {
             let mut seen = BTreeSet::new();
             (0..count).map_while(case).filter(|site| seen.insert(*site)).collect()
         };
-        if let Some(indexed) = [jump, before].into_iter().find(|one| one.memory_index_scale() == 8) {
-            return read(indexed.memory_displacement64(), 8);
-        }
-        let is_sum =
-            |one: &&Instruction| one.mnemonic() == Mnemonic::Add && one.op0_register() == jump.op0_register();
-        let Some(sum) = self.code[..position].iter().rev().take(8).find(is_sum) else { return Vec::new() };
-        let loads_table = |one: &&Instruction| {
-            one.mnemonic() == Mnemonic::Lea
-                && one.is_ip_rel_memory_operand()
-                && [sum.op0_register(), sum.op1_register()].contains(&one.op0_register())
-        };
-        let tables = self.code[..position].iter().rev().chain(&self.code[position..]).filter(loads_table);
-        tables
-            .map(|load| read(load.ip_rel_memory_address(), 4))
+        jump_tables(&self.code, position)
+            .into_iter()
+            .map(read)
             .find(|cases| !cases.is_empty())
             .unwrap_or_default()
     }
@@ -168,19 +132,7 @@ impl<'d> Graph<'d> {
 
     /// For each instruction, whether `start` leads to it along the edges that `follows` accepts.
     pub(super) fn reach(&self, start: Site, follows: &dyn Fn(Site, Site) -> bool) -> Vec<bool> {
-        let (mut reached, mut open) = (vec![false; self.code.len()], vec![start]);
-        while let Some(site) = open.pop() {
-            let mut site = site;
-            // Most instructions have one successor, which needs no place in the list.
-            while !reached[site] {
-                reached[site] = true;
-                match self.next[site][..] {
-                    [next] if follows(site, next) => site = next,
-                    ref all => open.extend(all.iter().filter(|next| follows(site, **next))),
-                }
-            }
-        }
-        reached
+        reached(&self.next, vec![start], |(from, side)| follows(from, self.next[from][side]))
     }
 
     pub(super) fn after(&self, start: Site) -> Vec<bool> {
@@ -195,11 +147,10 @@ impl<'d> Graph<'d> {
 
     /// The slot of the frame that an instruction refers to.
     pub(super) fn slot(&self, site: Site) -> Option<i64> {
-        let instruction = &self.code[site];
-        let offset = instruction.memory_displacement64() as i64;
-        match instruction.memory_base() {
-            Register::RSP => Some(offset.wrapping_add(self.depths()[site])),
-            Register::RBP if self.has_frame_pointer => Some(offset.wrapping_add(FROM_RBP)),
+        let offset = self.code[site].offset() as i64;
+        match self.code[site].base()? {
+            Register::STACK => Some(offset.wrapping_add(self.depths()[site])),
+            Register::FRAME if self.has_frame_pointer => Some(offset.wrapping_add(FROM_FRAME_POINTER)),
             _ => None,
         }
     }
@@ -216,17 +167,7 @@ impl<'d> Graph<'d> {
                 continue;
             }
             depths[site] = Some(depth);
-            let instruction = &self.code[site];
-            let amount = || instruction.try_immediate(1).unwrap_or(0) as i64;
-            let step = match (instruction.mnemonic(), instruction.op0_register()) {
-                (Mnemonic::Push | Mnemonic::Pop, _) => instruction.stack_pointer_increment().into(),
-                (Mnemonic::Add, Register::RSP) => amount(),
-                (Mnemonic::Sub, Register::RSP) => -amount(),
-                _ => 0,
-            };
-            for next in &self.next[site] {
-                open.push((*next, depth + step));
-            }
+            open.extend(self.next[site].iter().map(|next| (*next, depth + self.code[site].stack_change())));
         }
         depths.into_iter().map(Option::unwrap_or_default).collect()
     }
@@ -238,13 +179,8 @@ impl<'d> Graph<'d> {
         for earlier in
             (0..store).rev().take_while(leads_on).take(PRODUCER_DISTANCE_MAX).map(|at| &self.code[at])
         {
-            let moved = found.op1_register().full_register();
-            if found.mnemonic() != Mnemonic::Mov || moved == Register::None {
-                break;
-            }
-            if earlier.op0_register().full_register() == moved
-                && !matches!(earlier.mnemonic(), Mnemonic::Test | Mnemonic::Cmp)
-            {
+            let Some(moved) = found.moved() else { break };
+            if earlier.register(0) == Some(moved) && !earlier.is_test() {
                 found = earlier;
             }
         }

@@ -2,9 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::{
-    Code, FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, Register, UsedRegister,
-};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::callbacks;
@@ -12,8 +9,8 @@ use super::outputs::Version;
 use super::program::Program;
 use super::results::Change;
 use super::values::{Source, Store};
-use crate::data;
-use crate::dataflow::{reads, writes};
+
+use crate::arch::{Flow, Instruction, Op, Register};
 use crate::side::EntityId;
 
 /// How many callers may pass a hash on before it selects a place.
@@ -23,9 +20,8 @@ const MIXER_MIN: u64 = 1 << 24;
 
 pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
     (returns_other_hash(change) || has_other_inlined_hash(change)).then(|| {
-        data::refusal(
+        change.refusal(
             RefusalCode::TypeLayoutChanged,
-            change.old.program.side.entity(change.old.function),
             "it computes other hashes, so new code would not find the entries of live tables",
             "rebuild the tables in hooks for apply and revert, or restart with the new build",
         )
@@ -35,13 +31,10 @@ pub(super) fn check(change: &Change<'_, '_>) -> Option<Refusal> {
 /// The constants by which a function multiplies. A wide one is in a register, so all wide constants count.
 pub(super) fn multipliers(Version { program, function, .. }: Version<'_, '_>) -> BTreeSet<u64> {
     let graph = program.graph(function);
-    let multiplies = graph.code.iter().any(|one| matches!(one.mnemonic(), Mnemonic::Imul | Mnemonic::Mul));
-    let factor = |one: &Instruction| match one.code() {
-        Code::Mov_r64_imm64 => multiplies.then(|| one.immediate64()),
-        _ if one.mnemonic() == Mnemonic::Imul => {
-            one.try_immediate(2).ok().map(|factor| u64::from(factor as u32))
-        }
-        _ => None,
+    let multiplies = graph.code.iter().any(Instruction::multiplies);
+    let factor = |one: &Instruction| match one.op() {
+        Op::Multiply => one.number(2).map(|factor| u64::from(factor as u32)),
+        _ => one.wide_number(64).filter(|_| multiplies),
     };
     graph.code.iter().filter_map(factor).collect()
 }
@@ -53,18 +46,16 @@ fn has_other_inlined_hash(change: &Change<'_, '_>) -> bool {
         let (graph, values, factors) =
             (program.graph(function), program.values(function), multipliers(version));
         let is_in_table = |store: &&Store| {
-            graph.code[store.site].memory_size().size() > 1
+            graph.code[store.site].len() > 1
                 && (program.variable_behind(&store.base).is_some()
                     || store.base.iter().any(|source| matches!(source, Source::InArgument(_))))
         };
         let numbers = |store: &Store| -> Vec<u64> {
-            let number =
-                |source: &Source| if let Source::Number(number) = source { Some(*number) } else { None };
             store
                 .index
                 .iter()
                 .chain(&store.base)
-                .filter_map(number)
+                .filter_map(Source::number)
                 .filter(|number| *number >= MIXER_MIN)
                 .collect()
         };
@@ -77,18 +68,13 @@ fn has_other_inlined_hash(change: &Change<'_, '_>) -> bool {
 
 /// Whether a product goes into the result of a function without branches, other than by deciding a comparison.
 fn returns_product(code: &[Instruction]) -> bool {
-    let (mut factory, mut holding) = (InstructionInfoFactory::new(), BTreeSet::new());
+    let mut holding = BTreeSet::new();
     for one in code {
-        let used = factory.info(one).used_registers();
-        let passes = |own: &UsedRegister| {
-            (reads(own.access()) || own.access() == OpAccess::CondWrite)
-                && holding.contains(&own.register().full_register())
-        };
-        let is_product = one.mnemonic() == Mnemonic::Imul
-            || one.op0_register().size() > 1 && one.mnemonic() != Mnemonic::Sbb && used.iter().any(passes);
-        for register in
-            used.iter().filter(|own| writes(own.access())).map(|own| own.register().full_register())
-        {
+        let used = one.registers();
+        let is_passed = used.iter().any(|(own, access)| access.is_input() && holding.contains(own));
+        let is_product =
+            one.op() == Op::Multiply || one.register_len(0) > 1 && !one.spreads_carry() && is_passed;
+        for (register, _) in used.into_iter().filter(|(_, access)| access.writes) {
             if is_product {
                 holding.insert(register)
             } else {
@@ -96,13 +82,13 @@ fn returns_product(code: &[Instruction]) -> bool {
             };
         }
     }
-    holding.contains(&Register::RAX)
+    holding.contains(&Register::RESULT)
 }
 
 fn returns_other_hash(change: &Change<'_, '_>) -> bool {
     let Version { program, function, .. } = change.old;
     let numbers = |version: Version<'_, '_>| -> BTreeSet<_> {
-        let values = version.program.values(version.function);
+        let values = version.values();
         values.returned.iter().copied().filter(|source| matches!(source, Source::Number(1..))).collect()
     };
     let (graph, values) = (program.graph(function), program.values(function));
@@ -117,13 +103,9 @@ fn returns_other_hash(change: &Change<'_, '_>) -> bool {
     let name = program.name(function).to_lowercase();
     let is_named =
         name.split(['(', '<']).any(|path| path.rsplit("::").next().is_some_and(|own| own.contains("hash")));
-    let mixes = graph.calls.is_empty()
-        && graph
-            .code
-            .iter()
-            .any(|one| matches!(one.mnemonic(), Mnemonic::Imul | Mnemonic::Rol | Mnemonic::Crc32));
+    let mixes = graph.calls.is_empty() && graph.code.iter().any(Instruction::mixes);
     // A compiler also multiplies to test a remainder. A result that such a test chooses may select a counter.
-    let chooses = |one: &Instruction| one.rflags_read() != 0 && one.flow_control() == FlowControl::Next;
+    let chooses = |one: &Instruction| one.flags().reads && one.flow() == Flow::Next;
     let may_be_status = graph.code.iter().any(chooses) && !returns_product(&graph.code);
     let is_in_table = |store: &Store| {
         is_named || program.variable_behind(&store.base).is_some() && !(may_be_status && store.is_update())

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::{Code, Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
 use rustc_hash::FxHashMap;
 use suture_change::paths::reach;
 use suture_elf::relocations::kind;
 use suture_elf::{BuildKind, Slot};
 
-use crate::fields::{self, is_near_branch};
+use crate::arch::{Flow, Instruction, Op, Register};
+use crate::fields;
 use crate::referent::{self, Meaning};
 use crate::side::{EntityId, EntityKind, Side};
 
@@ -47,42 +47,33 @@ pub(super) struct Index<'d> {
 impl<'d> Index<'d> {
     pub(super) fn new(side: &Side<'_, 'd>) -> Self {
         let (mut forward, mut imports, mut known) = (Vec::new(), Vec::new(), FxHashMap::default());
-        let (mut instruction, mut stack_switchers) = (Instruction::default(), Vec::new());
-        let (mut writers, mut member_calls) = (Vec::new(), Vec::new());
+        let (mut writers, mut member_calls, mut stack_switchers) = (Vec::new(), Vec::new(), Vec::new());
         for (id, entity) in (0..).zip(&side.entities).filter(|(_, entity)| entity.kind != EntityKind::Object)
         {
-            let (bytes, function) = (side.bytes(id).unwrap_or_default(), side.whole(id));
-            let mut decoder = Decoder::with_ip(64, bytes, entity.address, DecoderOptions::NONE);
+            let function = side.whole(id);
             // The offset from which each register was last loaded, and whether that was from a fixed address.
-            let (mut loaded, mut is_fixed) = ([None; 16], [false; 16]);
-            while decoder.can_decode() {
-                decoder.decode_out(&mut instruction);
-                let register = instruction.op0_register();
-                match instruction.code() {
-                    Code::Mov_r64_rm64 | Code::Mov_rm64_r64 if register == Register::RSP => {
-                        stack_switchers.extend(may_load_other_stack(&instruction).then_some(function));
+            let mut loaded = [(None, false); Register::OTHER + 1];
+            for instruction in side.instructions(id) {
+                let is_call = instruction.op() == Op::Call;
+                if instruction.moves_word()
+                    && let Some(register) = instruction.register(0)
+                {
+                    let switches = register == Register::STACK && may_load_other_stack(&instruction);
+                    stack_switchers.extend(switches.then_some(function));
+                    loaded[register.number()] = (instruction.member_offset(), instruction.is_relative());
+                } else if is_call && instruction.target().is_none()
+                    || instruction.flow() == Flow::IndirectJump
+                {
+                    let (offset, is_fixed) = instruction
+                        .register(0)
+                        .map_or((instruction.member_offset(), true), |own| loaded[own.number()]);
+                    if offset.is_some() || side.has_rust && !is_fixed && is_call {
+                        member_calls.push(MemberCall {
+                            caller: function,
+                            address: instruction.start(),
+                            offset,
+                        });
                     }
-                    Code::Mov_r64_rm64 => {
-                        loaded[register.number()] = member_offset(&instruction);
-                        is_fixed[register.number()] = instruction.is_ip_rel_memory_operand();
-                    }
-                    Code::Call_rm64 | Code::Jmp_rm64 => {
-                        let offset = if register.is_gpr() {
-                            loaded[register.number()]
-                        } else {
-                            member_offset(&instruction)
-                        };
-                        let may_be_argument =
-                            side.has_rust && register.is_gpr() && !is_fixed[register.number()];
-                        if offset.is_some() || may_be_argument && instruction.mnemonic() == Mnemonic::Call {
-                            member_calls.push(MemberCall {
-                                caller: function,
-                                address: instruction.ip(),
-                                offset,
-                            });
-                        }
-                    }
-                    _ => {}
                 }
                 let mut add = |address: u64, only_reads: bool| {
                     if address.wrapping_sub(entity.address) < entity.size {
@@ -101,7 +92,7 @@ impl<'d> Index<'d> {
                     }
                 };
                 if let Some(address) = operand_address(side, &instruction) {
-                    add(address, reads_memory(&instruction));
+                    add(address, instruction.reads_memory());
                 }
                 if let Some(address) = immediate_address(side, &instruction) {
                     add(address, false);
@@ -168,25 +159,8 @@ type Filter<'f> = &'f dyn Fn(EntityId) -> bool;
 
 /// Whether a move into the stack pointer does more than leave the frame.
 fn may_load_other_stack(instruction: &Instruction) -> bool {
-    instruction.op1_register() != Register::RBP
-        && ![Register::RSP, Register::RBP].contains(&instruction.memory_base())
-}
-
-/// The offset of a memory operand that is a member of some object.
-pub(super) fn member_offset(instruction: &Instruction) -> Option<u64> {
-    let is_member = !matches!(instruction.memory_base(), Register::None | Register::RSP | Register::RIP)
-        && instruction.memory_index() == Register::None;
-    is_member.then(|| instruction.memory_displacement64())
-}
-
-/// Whether an instruction with a memory operand only reads it.
-pub(super) fn reads_memory(instruction: &Instruction) -> bool {
-    use Mnemonic::{Call, Cmp, Div, Idiv, Imul, Jmp, Lea, Mul, Nop, Push, Test};
-    match instruction.mnemonic() {
-        Lea | Nop => false,
-        Cmp | Test | Div | Idiv | Mul | Imul | Call | Jmp | Push => true,
-        _ => instruction.op0_kind() != OpKind::Memory,
-    }
+    instruction.register(1) != Some(Register::FRAME)
+        && !matches!(instruction.base(), Some(Register::STACK | Register::FRAME))
 }
 
 fn neighbours(edges: &[(EntityId, EntityId)], id: EntityId) -> impl Iterator<Item = EntityId> + '_ {
@@ -224,24 +198,16 @@ fn fixed_address(side: &Side<'_, '_>, value: u64) -> Option<u64> {
 
 /// The address in the branch or memory operand of an instruction.
 pub(super) fn operand_address(side: &Side<'_, '_>, instruction: &Instruction) -> Option<u64> {
-    if is_near_branch(instruction) {
-        Some(instruction.near_branch_target())
-    } else if instruction.is_ip_rel_memory_operand() {
-        Some(instruction.ip_rel_memory_address())
-    } else {
-        fixed_address(side, instruction.memory_displacement64())
-    }
+    let offset = instruction.offset();
+    instruction
+        .target()
+        .or_else(|| if instruction.is_relative() { Some(offset) } else { fixed_address(side, offset) })
 }
 
 /// The address that an instruction of a position-dependent program has as its immediate.
 pub(super) fn immediate_address(side: &Side<'_, '_>, instruction: &Instruction) -> Option<u64> {
-    let is_wide =
-        matches!(instruction.op1_kind(), OpKind::Immediate32 | OpKind::Immediate32to64 | OpKind::Immediate64);
-    if is_wide && matches!(instruction.mnemonic(), Mnemonic::Mov | Mnemonic::Add | Mnemonic::Cmp) {
-        fixed_address(side, instruction.immediate(1))
-    } else {
-        None
-    }
+    let number = instruction.wide_number(32)?;
+    matches!(instruction.op(), Op::Move | Op::Add | Op::Compare).then(|| fixed_address(side, number))?
 }
 
 /// The function or object at an address, or behind the stub or slot there.

@@ -12,7 +12,6 @@ use super::rounds::carried;
 use super::tracer::SOURCES_MAX;
 use super::values::{Place, Source, Store};
 use super::{async_main, callbacks};
-use crate::names;
 use crate::side::EntityId;
 
 /// A value that passes through more callers counts as kept. This bounds the recursion.
@@ -360,14 +359,14 @@ impl<'a, 'd> Search<'a, 'd> {
         let graph = program.graph(function);
         let fills_buffer = |sites: &BTreeSet<Site>| {
             sites.contains(&store.site)
-                && (graph.code[store.site].memory_size().size() == 1
+                && (graph.code[store.site].len() == 1
                     || !sites.iter().any(|call| program.waits(function, *call, Wait::EventOrInput)))
         };
         if graph.calls.contains_key(&store.site) || program.loops(function).iter().any(fills_buffer) {
             return false;
         }
         let Some(place) = store.places().next().or_else(|| program.variable_behind(&store.base)) else {
-            return !names::is_rust(program.side.entity(function).name);
+            return !program.is_rust(function);
         };
         let decides =
             |user| program.values(user).tests.values().any(|tested| tested.contains(&Source::Content(place)));

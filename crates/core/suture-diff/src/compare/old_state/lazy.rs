@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::{ConditionCode, Instruction, Mnemonic, Register};
-
 use super::graph::Site;
 use super::program::Program;
 use super::values::{Place, Source, Store, THREAD};
+use crate::arch::{Instruction, Op, Relation};
 use crate::names;
 use crate::side::EntityId;
 
@@ -42,17 +41,16 @@ pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Regi
         }
         let is_static = guard.0 != THREAD && names::is_guard(program.side.entity(guard.0).name);
         let initial = initial_byte(program, guard);
-        let is_jump_when_unset = match graph.code[*branch].condition_code() {
-            ConditionCode::e => {
-                initial == number as u8
-                    || graph.code[branch.saturating_sub(1)].mnemonic() == Mnemonic::Test && initial == 0
+        let tests_bits = graph.code[branch.saturating_sub(1)].op() == Op::Test;
+        let is_jump_when_unset = match graph.code[*branch].condition() {
+            Some((Relation::Equal, holds)) => {
+                holds == (initial == number as u8 || tests_bits && initial == 0)
             }
-            ConditionCode::ne => {
-                initial != number as u8
-                    && (graph.code[branch.saturating_sub(1)].mnemonic() != Mnemonic::Test || initial != 0)
+            Some((Relation::Negative | Relation::Less | Relation::NotGreater, holds))
+                if initial == u8::MAX =>
+            {
+                holds
             }
-            ConditionCode::s | ConditionCode::l | ConditionCode::le if initial == u8::MAX => true,
-            ConditionCode::ns | ConditionCode::ge | ConditionCode::g if initial == u8::MAX => false,
             _ => continue,
         };
         let edge = (*branch, if is_jump_when_unset { *jumps } else { *falls });
@@ -123,5 +121,5 @@ fn initial_byte(program: &Program<'_, '_>, (id, offset): Place) -> u8 {
 }
 
 fn is_thread_local(instruction: &Instruction) -> bool {
-    instruction.segment_prefix() == Register::FS && instruction.memory_displacement64() as i64 <= 0
+    instruction.is_thread_local() && instruction.offset() as i64 <= 0
 }

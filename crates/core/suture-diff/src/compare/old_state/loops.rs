@@ -6,7 +6,6 @@ use super::graph::{Graph, Site};
 use super::library;
 use super::program::{Program, Wait};
 use super::values::Source;
-use crate::names;
 use crate::side::EntityId;
 
 /// How far a slot may be from a changed member and still be copied with it, in bytes.
@@ -116,9 +115,8 @@ fn is_temporary(program: &Program<'_, '_>, function: EntityId, site: Site, start
         .iter()
         .filter_map(|source| if let Source::Address((id, 0)) = source { Some(*id) } else { None });
     let callees = program.local_callee(function, site).into_iter().chain(pointed);
-    let mut lens = callees
-        .filter(|id| names::is_rust(program.side.entity(*id).name))
-        .filter_map(|id| program.aggregate_result_len(id));
+    let mut lens =
+        callees.filter(|id| program.is_rust(*id)).filter_map(|id| program.aggregate_result_len(id));
     let Some(len) = lens.find(|len| *len > 16) else { return false };
     let is_part = |source: &Source| matches!(source, Source::Frame(slot) | Source::Slot(slot) if (start..start.saturating_add_unsigned(len)).contains(slot));
     // The way out of the loop drops what it has kept, so the drop must be in the loop.

@@ -3,16 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{ConditionCode, Instruction, Mnemonic, OpKind, Register};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::hashes::multipliers;
-use super::index::{operand_address, reads_memory};
+use super::index::operand_address;
 use super::outputs::Version;
 use super::results::Change;
 use super::values::Source;
+use crate::arch::{Instruction, Op, Register};
 use crate::side::EntityId;
-use crate::{data, names};
 
 /// How many instructions may lie between the load of a member and its test.
 const TEST_DISTANCE: usize = 4;
@@ -59,8 +58,7 @@ pub(super) fn unset(
     };
     // Their offsets move with the new layout of a type that has no live values, and Rust leaves no other member unset.
     let is_shifted = |own: &Change<'_, '_>| {
-        transient_users.contains(&own.new.function)
-            && names::is_rust(own.new.program.side.entity(own.new.function).name)
+        transient_users.contains(&own.new.function) && own.new.program.is_rust(own.new.function)
     };
     let is_other = |own: &&Change<'_, '_>| {
         own.old.function != maker.old.function && (is_compatible || !is_shifted(maker) || !is_shifted(own))
@@ -72,7 +70,7 @@ pub(super) fn unset(
         program.name(user.old.function)
     );
     let help = "test the value for zero, or set it in a suture_pre_apply hook, or restart with the new build";
-    Some(data::refusal(RefusalCode::InitChanged, program.side.entity(maker.old.function), &message, help))
+    Some(maker.refusal(RefusalCode::InitChanged, &message, help))
 }
 
 /// The functions of the new build that only the new version of a changed one calls.
@@ -108,17 +106,12 @@ pub(super) fn rescaled(writer: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> O
     );
     let help =
         "keep the unit, or convert live values in hooks for apply and revert, or restart with the new build";
-    Some(data::refusal(
-        RefusalCode::TypeLayoutChanged,
-        program.side.entity(writer.old.function),
-        &message,
-        help,
-    ))
+    Some(writer.refusal(RefusalCode::TypeLayoutChanged, &message, help))
 }
 
 /// The largest constant factor of the values that each location gets.
 fn factors(version: Version<'_, '_>) -> BTreeMap<Location, u64> {
-    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
+    let (graph, values) = (version.graph(), version.values());
     let (all, mut found) = (multipliers(version), BTreeMap::new());
     for store in &values.stores {
         let Some(location) = location(version, &graph.code[store.site]) else { continue };
@@ -132,14 +125,14 @@ fn factors(version: Version<'_, '_>) -> BTreeMap<Location, u64> {
 }
 
 fn immediates(version: Version<'_, '_>) -> BTreeSet<u64> {
-    version.program.graph(version.function).code.iter().filter_map(|one| one.try_immediate(1).ok()).collect()
+    version.graph().code.iter().filter_map(|one| one.number(1)).collect()
 }
 
 /// Refuses a member in which new code stores other numbers, and for whose old numbers it has other tests.
 ///
 /// Debug information doesn't show macros. It does show all that Rust stores in this way.
 pub(super) fn renumbered(writer: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> Option<Refusal> {
-    let is_c = |own: &&Change<'_, '_>| !names::is_rust(own.old.program.side.entity(own.old.function).name);
+    let is_c = |own: &&Change<'_, '_>| !own.old.program.is_rust(own.old.function);
     let lost = is_c(&writer).then(|| replaced(&stored(writer.old), &stored(writer.new)));
     let lost = lost.filter(|lost| !lost.is_empty())?;
     let reader = changes.iter().filter(is_c).find(|reader| {
@@ -152,12 +145,7 @@ pub(super) fn renumbered(writer: &Change<'_, '_>, changes: &[Change<'_, '_>]) ->
         program.name(reader.old.function)
     );
     let help = "keep the old numbers, or convert live objects in hooks for apply and revert, or restart with the new build";
-    Some(data::refusal(
-        RefusalCode::TypeLayoutChanged,
-        program.side.entity(writer.old.function),
-        &message,
-        help,
-    ))
+    Some(writer.refusal(RefusalCode::TypeLayoutChanged, &message, help))
 }
 
 /// Numbers, by the offset of a member.
@@ -171,19 +159,17 @@ fn replaced(before: &Numbers, after: &Numbers) -> BTreeSet<(u64, u32)> {
 }
 
 fn stored(version: Version<'_, '_>) -> Numbers {
-    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
+    let (graph, values) = (version.graph(), version.values());
     let mut found = Numbers::new();
     for store in &values.stores {
         let instruction = &graph.code[store.site];
         let Some((None, offset)) = location(version, instruction) else { continue };
         // The first byte behind a pointer is mostly text.
-        if offset > 0 || instruction.memory_size().size() > 1 {
-            let number = |source: &Source| {
-                if let Source::Number(number) = source { Some(*number as u32) } else { None }
-            };
-            let is_constant = store.value.iter().all(|source| number(source).is_some());
-            let counts = is_constant || instruction.mnemonic() == Mnemonic::Or;
-            found.entry(offset).or_default().extend(store.value.iter().filter_map(number).filter(|_| counts));
+        if offset > 0 || instruction.len() > 1 {
+            let counts =
+                store.value.iter().all(|source| source.number().is_some()) || instruction.op() == Op::Or;
+            let numbers = store.value.iter().filter_map(Source::number).filter(|_| counts);
+            found.entry(offset).or_default().extend(numbers.map(|number| number as u32));
         }
     }
     found
@@ -201,7 +187,7 @@ fn tested(version: Version<'_, '_>) -> Numbers {
 
 /// The bytes that get a value other than zero. With `only_pointers`, that is an address or the result of a call.
 fn written(version: Version<'_, '_>, only_pointers: bool) -> BTreeSet<Location> {
-    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
+    let (graph, values) = (version.graph(), version.values());
     let counts = |source: &Source| match source {
         Source::Address(_) | Source::Result(_) | Source::Literal(_) => true,
         _ => !only_pointers && *source != Source::Number(0),
@@ -209,50 +195,42 @@ fn written(version: Version<'_, '_>, only_pointers: bool) -> BTreeSet<Location> 
     let stores = values.stores.iter().filter(|store| store.value.iter().any(counts));
     let bytes = |instruction: &Instruction| {
         let (owner, offset) = location(version, instruction)?;
-        Some((0..instruction.memory_size().size() as u64).map(move |byte| (owner, offset.wrapping_add(byte))))
+        Some((0..instruction.len() as u64).map(move |byte| (owner, offset.wrapping_add(byte))))
     };
     stores.filter_map(|store| bytes(&graph.code[store.site])).flatten().collect()
 }
 
 fn reads(version: Version<'_, '_>) -> Vec<Read> {
-    let graph = version.program.graph(version.function);
+    let graph = version.graph();
     let read = |(site, access): (usize, &Instruction)| {
-        let location = location(version, access).filter(|_| reads_memory(access))?;
-        let is_test =
-            |one: &Instruction| matches!(one.mnemonic(), Mnemonic::Test | Mnemonic::Cmp | Mnemonic::And);
-        let register = access.op0_register().full_register();
+        let location = location(version, access).filter(|_| access.reads_memory())?;
         let tests_it = |at: &usize| {
             let one = &graph.code[*at];
-            is_test(one)
-                && (*at == site
-                    || register != Register::None && one.op0_register().full_register() == register)
+            (one.is_test() || one.op() == Op::And)
+                && (*at == site || access.register(0).is_some() && one.register(0) == access.register(0))
         };
         let at = (site..graph.code.len()).take(TEST_DISTANCE).find(tests_it);
         let test = at.and_then(|at| {
-            let (one, user) =
-                (&graph.code[at], graph.code[at + 1..].iter().find(|one| one.rflags_read() != 0));
-            let is_exact = one.mnemonic() == Mnemonic::And
-                || user.is_some_and(|user| {
-                    matches!(user.condition_code(), ConditionCode::e | ConditionCode::ne)
-                });
-            Some((one.try_immediate(1).ok()? as u32, is_exact))
+            let (one, user) = (&graph.code[at], graph.code[at + 1..].iter().find(|one| one.flags().reads));
+            Some((
+                one.number(1)? as u32,
+                one.op() == Op::And || user.is_some_and(Instruction::tests_equality),
+            ))
         });
         let is_tested_for_zero =
-            at.is_some_and(|at| graph.code[at].mnemonic() != Mnemonic::Cmp) || matches!(test, Some((0, _)));
-        Some(Read { location, len: access.memory_size().size(), test, is_tested_for_zero })
+            at.is_some_and(|at| graph.code[at].op() != Op::Compare) || matches!(test, Some((0, _)));
+        Some(Read { location, len: access.len(), test, is_tested_for_zero })
     };
     graph.code.iter().enumerate().filter_map(read).collect()
 }
 
 pub(super) fn location(version: Version<'_, '_>, instruction: &Instruction) -> Option<Location> {
     let side = version.program.side;
-    if instruction.op_kinds().all(|kind| kind != OpKind::Memory) || instruction.memory_base() == Register::RSP
-    {
+    if !instruction.has_memory() || instruction.base() == Some(Register::STACK) {
         return None;
     }
     let Some(address) = operand_address(side, instruction) else {
-        let is_member = instruction.memory_index() == Register::None;
-        return is_member.then(|| (None, instruction.memory_displacement64()));
+        return instruction.index().is_none().then(|| (None, instruction.offset()));
     };
     let id = side.at(address)?;
     let (id, offset) = version.old_place((id, (address - side.entity(id).address) as i64))?;

@@ -4,14 +4,14 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use iced_x86::{Code, Instruction};
 use suture_elf::debug::{Aggregate, DebugError, DebugInfo, EntryId, MemberPosition, Shape};
 
 use super::graph::Site;
-use super::index::member_offset;
+
 use super::phases::{Paths, Phases};
 use super::program::Program;
 use super::values::Source;
+use crate::arch::{Instruction, Op};
 use crate::side::EntityId;
 use crate::{names, types};
 
@@ -60,12 +60,12 @@ pub(super) fn calls(
 fn drops(program: &Program<'_, '_>, caller: EntityId, site: Site, offset: u64) -> bool {
     let code = &program.graph(caller).code;
     let tests_pointer = |one: &Instruction| {
-        one.code() == Code::Test_rm64_r64 && one.op1_register() == code[site].op0_register()
+        one.op() == Op::Test && one.register_len(1) == 8 && one.register(1) == code[site].register(0)
     };
     program.side.has_rust
         && offset == 0
         && code[site.saturating_sub(LOAD_DISTANCE)..site].iter().any(tests_pointer)
-        && code[site..].iter().take(2 * LOAD_DISTANCE).any(|one| member_offset(one) == Some(POINTER_LEN))
+        && code[site..].iter().take(2 * LOAD_DISTANCE).any(|one| one.member_offset() == Some(POINTER_LEN))
 }
 
 /// The one of the `offsets` from which a caller loads a pointer just before it calls a function.
@@ -73,8 +73,8 @@ fn passed_from(program: &Program<'_, '_>, function: EntityId, offsets: &BTreeSet
     let graph = program.graph(program.index().users(function).next()?);
     let before =
         graph.calls_of(function).into_iter().flat_map(|site| site.saturating_sub(LOAD_DISTANCE)..site);
-    let loads = before.map(|site| &graph.code[site]).filter(|one| one.code() == Code::Mov_r64_rm64);
-    loads.filter_map(member_offset).find(|offset| offsets.contains(offset))
+    let loads = before.map(|site| &graph.code[site]).filter(|one| one.moves_word());
+    loads.filter_map(Instruction::member_offset).find(|offset| offsets.contains(offset))
 }
 
 /// The offsets at which tables and objects hold the address of a function.
@@ -88,7 +88,7 @@ fn offsets(program: &Program<'_, '_>, function: EntityId) -> BTreeSet<u64> {
     let mut add = |user: EntityId, stored: Source| {
         for store in program.values(user).stores.iter().filter(|store| store.value.contains(&stored)) {
             // A vector register stores two members at once.
-            let words = program.graph(user).code[store.site].memory_size().size() as u64 / POINTER_LEN;
+            let words = program.graph(user).code[store.site].len() as u64 / POINTER_LEN;
             found.extend((0..words).map(|word| (store.offset as u64).wrapping_add(word * POINTER_LEN)));
         }
     };

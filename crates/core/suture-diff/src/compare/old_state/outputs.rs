@@ -3,11 +3,12 @@
 //! An added check keeps all the old constants. A changed default loses one, or fills another member.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
-use super::graph::Site;
+use super::graph::{Graph, Site};
 use super::library;
 use super::program::Program;
-use super::values::{Place, Source, THREAD};
+use super::values::{Place, Source, THREAD, Values};
 use crate::names;
 use crate::side::EntityId;
 
@@ -55,7 +56,15 @@ pub(super) struct Output {
 
 pub(super) type Outputs = BTreeMap<(Sink, Part), Output>;
 
-impl Version<'_, '_> {
+impl<'d> Version<'_, 'd> {
+    pub(super) fn graph(&self) -> Rc<Graph<'d>> {
+        self.program.graph(self.function)
+    }
+
+    pub(super) fn values(&self) -> Rc<Values> {
+        self.program.values(self.function)
+    }
+
     /// The constants of a value, with those that were passed to the call that made it.
     pub(super) fn constants(&self, value: &[Source]) -> BTreeSet<Constant> {
         let (values, mut found) = (self.program.values(self.function), BTreeSet::new());
@@ -123,8 +132,7 @@ impl Version<'_, '_> {
 
     /// Rust returns its errors through an argument or in a box.
     pub(super) fn may_write_error(&self, site: Site) -> bool {
-        names::is_rust(self.program.side.entity(self.function).name)
-            && self.program.graph(self.function).can_skip(site)
+        self.program.is_rust(self.function) && self.program.graph(self.function).can_skip(site)
     }
 
     /// The outputs of the instructions that `counts` accepts.
@@ -194,7 +202,7 @@ pub(super) fn defaults(before: &Outputs, after: &Outputs, new: Version<'_, '_>) 
 
 /// The sinks that get other values from the `new` version, each with an offset that differs.
 pub(super) fn differing(before: &Outputs, after: &Outputs, new: Version<'_, '_>) -> BTreeMap<Sink, i64> {
-    let graph = new.program.graph(new.function);
+    let graph = new.graph();
     let mut found = BTreeMap::new();
     for key @ (sink, part) in before.keys().chain(after.keys()) {
         let differs = match (before.get(key), after.get(key)) {

@@ -4,14 +4,14 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl};
-use suture_elf::debug::{DebugInfo, EntryId, Shape};
+use suture_elf::debug::{DebugInfo, EntryId, Shape, Signature};
 use suture_elf::{BuildKind, Slot};
 
 use super::graph::{Graph, Site};
 use super::index::{Index, Target};
 use super::values::{Place, Source, Store, THREAD, Values};
 use super::{library, tracer};
+use crate::arch::Flow;
 use crate::side::{EntityId, EntityKind, Side};
 use crate::types::bare;
 use crate::{fields, names};
@@ -100,6 +100,10 @@ impl<'a, 'd> Program<'a, 'd> {
 
     pub(super) fn loops(&self, function: EntityId) -> Rc<[BTreeSet<Site>]> {
         self.loops.get(function, || self.graph(function).loops().into())
+    }
+
+    pub(super) fn is_repeated(&self, function: EntityId, site: Site) -> bool {
+        self.loops(function).iter().any(|sites| sites.contains(&site))
     }
 
     /// The values of a function. A call that copies or inserts counts as a store.
@@ -211,11 +215,17 @@ impl<'a, 'd> Program<'a, 'd> {
         self.side.build.slots().values().any(is_it)
     }
 
+    pub(super) fn signature(&self, function: EntityId) -> Option<Signature> {
+        self.debug?.signature_at(self.side.entity(function).address).ok()?
+    }
+
+    pub(super) fn is_rust(&self, id: EntityId) -> bool {
+        names::is_rust(self.side.entity(id).name)
+    }
+
     /// Whether a function has a result. Without one, its result register holds some leftover.
     pub(super) fn has_result(&self, function: EntityId) -> bool {
-        let signature =
-            self.debug.and_then(|debug| debug.signature_at(self.side.entity(function).address).ok()?);
-        signature.is_none_or(|signature| signature.result.is_some())
+        self.signature(function).is_none_or(|signature| signature.result.is_some())
     }
 
     /// Whether the first argument of a function points to the room for its result (psABI x86-64, 3.2.3).
@@ -231,15 +241,11 @@ impl<'a, 'd> Program<'a, 'd> {
     }
 
     pub(super) fn aggregate_result_len(&self, function: EntityId) -> Option<u64> {
-        let debug = self.debug?;
-        let signature = debug.signature_at(self.side.entity(function).address).ok()??;
-        aggregate_len(debug, signature.result)
+        aggregate_len(self.debug?, self.signature(function)?.result)
     }
 
     pub(super) fn has_parameters(&self, function: EntityId) -> bool {
-        let signature =
-            self.debug.and_then(|debug| debug.signature_at(self.side.entity(function).address).ok()?);
-        signature.is_none_or(|signature| !signature.parameters.is_empty())
+        self.signature(function).is_none_or(|signature| !signature.parameters.is_empty())
     }
 
     /// Whether the compiler passes more arguments than the source has, such as the members that the function reads.
@@ -253,14 +259,17 @@ impl<'a, 'd> Program<'a, 'd> {
 
     /// The number of parameters of a function. `None` also for a clone, from which the compiler may have removed some.
     pub(super) fn arity(&self, function: EntityId) -> Option<usize> {
-        let entity = Some(self.side.entity(function)).filter(|entity| !entity.name.contains('.'))?;
-        Some(self.debug?.signature_at(entity.address).ok()??.parameters.len())
+        Some(
+            self.signature(function)
+                .filter(|_| !self.side.entity(function).name.contains('.'))?
+                .parameters
+                .len(),
+        )
     }
 
     /// How many registers those take, with the pointer to a result in memory. A slice or a small struct takes two.
     pub(super) fn argument_registers(&self, function: EntityId) -> Option<usize> {
-        let (arity, debug) = (self.arity(function)?, self.debug?);
-        let signature = debug.signature_at(self.side.entity(function).address).ok()??;
+        let (arity, debug, signature) = (self.arity(function)?, self.debug?, self.signature(function)?);
         let is_pair = |own: &&_| matches!(aggregate_len(debug, **own), Some(9..=16));
         let pairs = signature.parameters.iter().filter(is_pair).count();
         Some(arity + pairs + usize::from(aggregate_len(debug, signature.result) > Some(16)))
@@ -270,19 +279,15 @@ impl<'a, 'd> Program<'a, 'd> {
         self.returns.get(callee, || match callee {
             Target::Imported(name) => !library::never_returns(name),
             Target::Local(id) => self.side.with_fragments(id).any(|part| {
-                let (entity, bytes) = (self.side.entity(part), self.side.bytes(part).unwrap_or_default());
+                let entity = self.side.entity(part);
                 let is_outside = |to: u64| {
                     to.wrapping_sub(entity.address) >= entity.size
                         && self.side.at(to).is_none_or(|to| self.side.whole(to) != id)
                 };
-                Decoder::with_ip(64, bytes, entity.address, DecoderOptions::NONE).into_iter().any(|one| {
-                    match one.flow_control() {
-                        FlowControl::Return | FlowControl::IndirectBranch => true,
-                        FlowControl::UnconditionalBranch | FlowControl::ConditionalBranch => {
-                            is_outside(one.near_branch_target())
-                        }
-                        _ => false,
-                    }
+                self.side.instructions(part).any(|one| match one.flow() {
+                    Flow::Return | Flow::IndirectJump => true,
+                    Flow::Jump | Flow::Branch => one.target().is_none_or(is_outside),
+                    _ => false,
                 })
             }),
         })

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
 
-use iced_x86::{Mnemonic, Register};
 use suture_change::paths::nearest;
 use suture_delta::old_state::{TOO_INTRICATE, uncompared};
 
@@ -22,8 +21,8 @@ use super::results::Change;
 use super::values::{Source, THREAD};
 use super::writes::{MEMBER_LEN, Object, Write, delegated_writes};
 use super::{async_main, formats, library};
+use crate::arch::Register;
 use crate::formulas::{Formula, Formulas, Members, Role, Store, changed_calls};
-use crate::names;
 use crate::side::EntityId;
 
 /// The stores in so many levels of callees count as those of a function.
@@ -70,7 +69,7 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
                     [0, 1].map(|side| returned(versions[side], &mut formulas[side], **register));
                 before.iter().any(|was| was.is_lost(&after))
             })?;
-            Search::for_default(phases).of_exit(old.function, Exit::Result, Product::Setting, 0)
+            of_setting(change, Exit::Result)
         });
     if members.are_cut(&formulas) {
         phases.doubt(|| TOO_INTRICATE.to_owned());
@@ -219,10 +218,7 @@ fn poisons_lock(program: &Program<'_, '_>, function: EntityId, site: Site) -> bo
     let mut before = graph.calls.range(site.saturating_sub(POISON_DISTANCE)..site);
     let after = std::iter::successors(Some(site), |at| graph.next[*at].first().copied());
     before.any(|(call, _)| program.callee(function, *call).contains("is_zero_slow_path"))
-        && after
-            .take(POISON_DISTANCE)
-            .map(|at| graph.code[at])
-            .any(|one| one.has_lock_prefix() || one.mnemonic() == Mnemonic::Xchg)
+        && after.take(POISON_DISTANCE).any(|at| graph.code[at].is_atomic())
 }
 
 /// Whether a callee stores only on some paths, and something other than an argument.
@@ -255,33 +251,27 @@ fn replaced(
 
             // Such as a formatted answer, which a callee has made in the frame.
             let is_handed_back = || {
-                names::is_rust(old.program.side.entity(old.function).name)
+                old.program.is_rust(old.function)
                     && sink == Sink::Argument(0)
                     && old.program.aggregate_result_len(old.function).is_some_and(|len| len > 16)
                     && store.detail.value.iter().any(|source| matches!(source, Source::Slot(_)))
             };
             match behind(Search::for_default(phases)) {
-                Some(Holder::Unknown) if is_handed_back() => Search::for_default(phases).of_exit(
-                    old.function,
-                    Exit::Argument(0, offset),
-                    Product::Setting,
-                    0,
-                ),
+                Some(Holder::Unknown) if is_handed_back() => of_setting(change, Exit::Argument(0, offset)),
                 // A text in the caller's buffer is an answer too.
                 Some(Holder::Unknown)
                     if let (Sink::Argument(number), 0, true) = (sink, offset, prints(old, &store.detail)) =>
                 {
-                    Search::for_default(phases).of_exit(
-                        old.function,
-                        Exit::Argument(number, 0),
-                        Product::Setting,
-                        0,
-                    )
+                    of_setting(change, Exit::Argument(number, 0))
                 }
                 Some(Holder::Unknown) if may_be_error(old, sink, store.at) => behind(Search::new(phases)),
                 found => unless_returned(change, (sink, offset), found),
             }
         })
+}
+
+fn of_setting(change: &Change<'_, '_>, exit: Exit) -> Option<Holder> {
+    Search::for_default(change.phases).of_exit(change.old.function, exit, Product::Setting, 0)
 }
 
 fn may_be_error(version: Version<'_, '_>, sink: Sink, at: Site) -> bool {
@@ -379,12 +369,7 @@ fn unless_returned(
         (Some(Holder::Unknown), Sink::Argument(0))
             if program.is_exported(function) && program.returns_in_memory(function) =>
         {
-            Search::for_default(change.phases).of_exit(
-                function,
-                Exit::Argument(0, offset),
-                Product::Setting,
-                0,
-            )
+            of_setting(change, Exit::Argument(0, offset))
         }
         _ => found,
     }

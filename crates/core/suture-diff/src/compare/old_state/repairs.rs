@@ -67,6 +67,6 @@ pub(super) fn may_repair(reached: &BTreeSet<EntityId>, version: Version<'_, '_>)
 }
 
 fn written(version: Version<'_, '_>) -> BTreeSet<Location> {
-    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
+    let (graph, values) = (version.graph(), version.values());
     values.stores.iter().filter_map(|store| location(version, &graph.code[store.site])).collect()
 }

@@ -3,6 +3,8 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use suture_delta::refusal::{Refusal, RefusalCode};
+
 use super::arguments::{Escape, stored_by_call};
 use super::graph::Site;
 use super::kept::{Exit, Holder, Product, Search};
@@ -46,6 +48,10 @@ pub(super) struct Change<'a, 'd> {
 }
 
 impl Change<'_, '_> {
+    pub(super) fn refusal(&self, code: RefusalCode, message: &str, help: &str) -> Refusal {
+        crate::data::refusal(code, self.old.program.side.entity(self.old.function), message, help)
+    }
+
     /// `has_new_layout` says that live objects of a changed type stay as they are.
     pub(super) fn stale(&self, all: &[Self], has_new_layout: bool) -> Option<Stale> {
         if library::only_manages_memory(&self.old.program.name(self.old.function)) {
@@ -126,8 +132,7 @@ impl Change<'_, '_> {
                     matches!(key.0, Sink::Variable(_) | Sink::Allocation)
                         && others.get(key).is_none_or(|other| other.constants != output.constants)
                 });
-                let (graph, values) =
-                    (version.program.graph(version.function), version.program.values(version.function));
+                let (graph, values) = (version.graph(), version.values());
                 let tests = values
                     .tests
                     .iter()
@@ -213,7 +218,7 @@ impl Change<'_, '_> {
     fn registered(&self) -> Option<Holder> {
         let Version { program, function, .. } = self.old;
         let mut now: Vec<(String, BTreeSet<Constant>)> = Vec::new();
-        for (site, call) in &self.new.program.values(self.new.function).calls {
+        for (site, call) in &self.new.values().calls {
             now.push((self.new.callee(*site), self.new.passed(&call.arguments)));
         }
         program.values(function).calls.iter().find_map(|(site, call)| {
@@ -251,7 +256,7 @@ impl Change<'_, '_> {
     /// A constant that only the new version registers, where early code has run the old one.
     fn unregistered(&self) -> Option<Holder> {
         let Version { program, function, .. } = self.new;
-        let before = self.old.program.values(self.old.function);
+        let before = self.old.values();
         let known: BTreeSet<_> =
             before.calls.values().flat_map(|call| self.old.passed(&call.arguments)).collect();
         let (id, _) = program.values(function).calls.iter().find_map(|(site, call)| {

@@ -3,24 +3,19 @@
 use std::cell::{Cell, LazyCell};
 use std::collections::BTreeSet;
 
-use iced_x86::{Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
 use rustc_hash::FxHashSet;
 use suture_change::control::Iteration;
 
-use super::arities::ARGUMENTS;
 use super::calls::CallSite;
-use super::conventions::FLOATS;
+
 use super::graph::Site;
 use super::library;
 use super::loops::{COPY_LEN, Kept, Round, is_argument, is_older};
 use super::program::Program;
 use super::values::Source;
-use crate::dataflow::{reads, writes};
-use crate::side::EntityId;
 
-/// The registers that a call preserves (psABI x86-64, 3.2.1).
-const PRESERVED: [Register; 6] =
-    [Register::RBX, Register::RBP, Register::R12, Register::R13, Register::R14, Register::R15];
+use crate::arch::{Access, Instruction, Op, Register};
+use crate::side::EntityId;
 
 /// The end of the mangled name of `std::string::operator=(std::string&&)`.
 const MOVES_STRING: &str = "aSEOS4_";
@@ -55,8 +50,8 @@ pub(super) fn carried(
     let graph = program.graph(function);
     Round::all(program, function, origin).iter().find_map(|own @ Round { sites: round, waits, .. }| {
         let without = graph.reach(graph.entry, &|from, _| from != origin || !round.contains(&origin));
-        let (branches, info, is_lent) = (Vec::new(), InstructionInfoFactory::new(), Cell::new(false));
-        let mut walk = Walk { program, function, origin, round, waits, without, branches, info, is_lent };
+        let (branches, is_lent) = (Vec::new(), Cell::new(false));
+        let mut walk = Walk { program, function, origin, round, waits, without, branches, is_lent };
         walk.is_carried(output).then(|| own.keeps(&graph, origin, walk.is_lent.get()))
     })
 }
@@ -71,7 +66,7 @@ struct Walk<'a, 'd> {
     without: Vec<bool>,
     /// The branches that depend on the value.
     branches: Vec<Site>,
-    info: InstructionInfoFactory,
+
     /// Whether the value has reached an object of the caller.
     is_lent: Cell<bool>,
 }
@@ -124,22 +119,20 @@ impl<'a, 'd> Walk<'a, 'd> {
         let Self { program, function, .. } = *self;
         let (graph, values) = (program.graph(function), program.values(function));
         let (instruction, slot) = (&graph.code[site], graph.slot(site));
-        let register = instruction.op0_register().full_register();
+        let register = instruction.register(0);
         let is_spill = |&(at, own): &(Site, i64)| {
-            Some(own) == slot
-                && self.round.contains(&at)
-                && graph.code[at].op1_register().full_register() == register
+            Some(own) == slot && self.round.contains(&at) && graph.code[at].register(1) == register
         };
         let location = match (register, slot) {
-            _ if !writes(self.info.info(instruction).op0_access()) => return self.fills_container(site),
-            (Register::None, Some(slot)) => Location::Slot(slot),
-            (Register::None, None) => {
+            _ if !instruction.has_result() => return self.fills_container(site),
+            (None, Some(slot)) => Location::Slot(slot),
+            (None, None) => {
                 let mut stores = values.stores.iter().filter(|store| store.site == site);
                 return stores.any(|store| self.is_older(site, &store.base, store.offset));
             }
-            (Register::RSP, _) => return false,
+            (Some(Register::STACK), _) => return false,
             _ if values.slots.iter().any(is_spill) => return false,
-            _ => Location::Register(register, 0),
+            (Some(register), _) => Location::Register(register, 0),
         };
         self.is_used_later(site, location, None)
     }
@@ -162,7 +155,7 @@ impl<'a, 'd> Walk<'a, 'd> {
                 continue;
             }
             let (is_used, next) = self.step(site, location);
-            let stays = graph.code[site].op0_kind() != OpKind::Memory || graph.slot(site).is_some();
+            let stays = !graph.code[site].is_memory(0) || graph.slot(site).is_some();
             let adds = is_used && stays && accumulates(&graph.code[site], history.is_total);
             // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
             let is_later = history.has_waited
@@ -200,11 +193,10 @@ impl<'a, 'd> Walk<'a, 'd> {
         let mut words = parts.filter_map(|part| part.rsplit('_').next());
         let Location::Register(register, _) = location else { return false };
         self.may_take(site, location)
-            && words.any(|word| {
-                matches!(
-                    (word, register),
-                    ("fread", Register::RDI) | ("read" | "recv" | "recvfrom", Register::RSI)
-                )
+            && words.any(|word| match word {
+                "fread" => register == Register::ARGUMENTS[0],
+                "read" | "recv" | "recvfrom" => register == Register::ARGUMENTS[1],
+                _ => false,
             })
     }
 
@@ -215,14 +207,14 @@ impl<'a, 'd> Walk<'a, 'd> {
     }
 
     /// Whether an instruction does more with a value than to copy it, and where the value is afterwards.
-    fn step(&mut self, site: Site, location: Location) -> (bool, Vec<Location>) {
+    fn step(&self, site: Site, location: Location) -> (bool, Vec<Location>) {
         let graph = self.program.graph(self.function);
         if graph.calls.contains_key(&site) {
             return match location {
                 Location::Register(register, _) => (
-                    ARGUMENTS.contains(&register)
-                        || FLOATS.contains(&register) && self.may_take(site, location),
-                    Vec::from_iter(PRESERVED.contains(&register).then_some(location)),
+                    Register::ARGUMENTS.contains(&register)
+                        || Register::FLOATS.contains(&register) && self.may_take(site, location),
+                    Vec::from_iter(Register::PRESERVED.contains(&register).then_some(location)),
                 ),
                 Location::Slot(slot) => {
                     (false, [location].into_iter().chain(self.copy(site, slot)).collect())
@@ -231,50 +223,39 @@ impl<'a, 'd> Walk<'a, 'd> {
             };
         }
         let (instruction, slot) = (&graph.code[site], graph.slot(site));
-        let info = self.info.info(instruction);
-        let (accesses, offset): (Vec<_>, _) = match location {
+        let (registers, memory) = (instruction.registers(), instruction.memory());
+        let (accesses, offset): (Vec<Access>, _) = match location {
             Location::Register(register, offset) => {
-                let own =
-                    info.used_registers().iter().filter(|used| used.register().full_register() == register);
-                (own.map(iced_x86::UsedRegister::access).collect(), offset)
+                (registers.iter().filter(|own| own.0 == register).map(|own| own.1).collect(), offset)
             }
             Location::Slot(own) => {
                 let offset = slot.map_or(-1, |slot| own.wrapping_sub(slot));
-                let own = info.used_memory().iter().filter(|used| {
-                    usize::try_from(offset).is_ok_and(|offset| offset < used.memory_size().size())
-                });
-                (own.map(iced_x86::UsedMemory::access).collect(), offset)
+                (
+                    memory
+                        .iter()
+                        .filter(|own| (0..own.0 as i64).contains(&offset))
+                        .map(|own| own.1)
+                        .collect(),
+                    offset,
+                )
             }
-            Location::Flags => {
-                let both = [
-                    (instruction.rflags_read(), OpAccess::Read),
-                    (instruction.rflags_modified(), OpAccess::Write),
-                ];
-                (both.into_iter().filter(|(flags, _)| *flags != 0).map(|(_, access)| access).collect(), 0)
-            }
+            Location::Flags => (vec![instruction.flags()], 0),
         };
-        let is_read = accesses.iter().any(|access| reads(*access));
-        let is_lost = accesses.iter().any(|access| matches!(access, OpAccess::Write | OpAccess::ReadWrite));
-        let mut next = Vec::from_iter((!is_lost).then_some(location));
+        let is_read = accesses.iter().any(|access| access.reads);
+        let mut next =
+            Vec::from_iter(accesses.iter().all(|own| !own.writes || own.may_keep).then_some(location));
         if is_read {
-            next.extend((instruction.rflags_modified() != 0).then_some(Location::Flags));
-            // Some instructions don't name their results, such as `cdqe` and `div`.
-            let written = info
-                .used_registers()
-                .iter()
-                .filter(|used| writes(used.access()) && used.register() != Register::RSP);
-            next.extend(written.map(|used| Location::Register(used.register().full_register(), offset)));
+            next.extend(instruction.flags().writes.then_some(Location::Flags));
+            let written = registers.iter().filter(|(own, access)| access.writes && *own != Register::STACK);
+            next.extend(written.map(|(own, _)| Location::Register(*own, offset)));
             next.extend(
-                (instruction.mnemonic() == Mnemonic::Push)
-                    .then(|| Location::Slot(graph.depths()[site].wrapping_sub(8))),
+                (instruction.op() == Op::Push).then(|| Location::Slot(graph.depths()[site].wrapping_sub(8))),
             );
-            let is_stored = instruction.op0_kind() == OpKind::Memory && writes(info.op0_access());
+            let is_stored = instruction.is_memory(0) && instruction.has_result();
             next.extend(slot.filter(|_| is_stored).map(|slot| Location::Slot(slot.wrapping_add(offset))));
         }
-        let is_copy = matches!(
-            instruction.mnemonic(),
-            Mnemonic::Mov | Mnemonic::Movaps | Mnemonic::Movups | Mnemonic::Movdqa | Mnemonic::Movdqu
-        ) && (slot.is_some() || info.used_memory().is_empty());
+        let is_copy =
+            matches!(instruction.op(), Op::Move | Op::MoveVector) && (slot.is_some() || memory.is_empty());
         (is_read && !is_copy, next)
     }
 
@@ -358,9 +339,9 @@ impl<'a, 'd> Walk<'a, 'd> {
     /// that slot which is older than the loop.
     fn lends(&self, site: Site, slot: i64, offset: Option<i64>) -> bool {
         let graph = self.program.graph(self.function);
-        let taken = |at: Site| match graph.code[at].mnemonic() {
-            Mnemonic::Lea => graph.slot(at),
-            Mnemonic::Mov if graph.code[at].op1_register() == Register::RSP => Some(graph.depths()[at]),
+        let taken = |at: Site| match graph.code[at].op() {
+            Op::Address => graph.slot(at),
+            _ if graph.code[at].moved() == Some(Register::STACK) => Some(graph.depths()[at]),
             _ => None,
         };
         // A compiler may keep the address in a register from before the loop.
@@ -370,8 +351,7 @@ impl<'a, 'd> Walk<'a, 'd> {
             .filter_map(|value| if let [Source::Frame(start)] = value[..] { Some(start) } else { None });
         let is_initialised = |&(at, start): &(Site, i64)| {
             !self.round.contains(&at)
-                && usize::try_from(slot.wrapping_sub(start))
-                    .is_ok_and(|offset| offset < graph.code[at].memory_size().size())
+                && usize::try_from(slot.wrapping_sub(start)).is_ok_and(|offset| offset < graph.code[at].len())
         };
         let is_constructed = |start| {
             values.calls.iter().any(|(at, call)| {
@@ -391,12 +371,10 @@ impl<'a, 'd> Walk<'a, 'd> {
 
 /// Whether an instruction combines two values, as that of a quota or of a set of rights does, or advances a total.
 fn accumulates(instruction: &Instruction, is_total: bool) -> bool {
-    match instruction.mnemonic() {
-        Mnemonic::Add | Mnemonic::Sub | Mnemonic::Inc | Mnemonic::Dec | Mnemonic::Lea if is_total => true,
-        Mnemonic::Add | Mnemonic::Sub | Mnemonic::Xor | Mnemonic::Or | Mnemonic::And => {
-            instruction.try_immediate(1).is_err()
-        }
-        Mnemonic::Lea => instruction.memory_index() != Register::None,
-        name => matches!(name, Mnemonic::Adc | Mnemonic::Sbb | Mnemonic::Addsd | Mnemonic::Subsd),
+    match instruction.op() {
+        _ if is_total && instruction.is_sum() => true,
+        Op::Add | Op::Subtract | Op::Xor | Op::Or | Op::And => instruction.number(1).is_none(),
+        Op::Address => instruction.index().is_some(),
+        _ => instruction.is_other_sum(),
     }
 }

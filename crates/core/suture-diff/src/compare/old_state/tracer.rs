@@ -6,27 +6,18 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use iced_x86::{
-    FlowControl, Instruction, InstructionInfoFactory, InstructionInfoOptions, Mnemonic, OpKind, Register,
-};
 use rustc_hash::FxHashMap;
 
 use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
 use super::values::{Call, Source, Store, THREAD, Value, Values};
-use crate::dataflow::{reads, writes};
-use crate::formulas::has_implicit_operands;
+
+use crate::arch::{Flow, Instruction, Op, Operand, Register};
 use crate::referent;
 use crate::side::Side;
 
 pub(super) const SOURCES_MAX: usize = 16;
-/// The numbers of the argument registers, and of those that a call preserves (psABI x86-64, 3.2.1).
-const ARGUMENTS: [usize; 6] = [7, 6, 2, 1, 8, 9];
-const PRESERVED: [usize; 7] = [3, 4, 5, 12, 13, 14, 15];
-const RAX: usize = 0;
-const RDX: usize = 2;
-const XMM0: usize = 16;
-const FLAGS: usize = 32;
+const FLAGS: usize = Register::OTHER + 1;
 
 /// An index into [`Tracer::sets`].
 type Set = u32;
@@ -37,7 +28,7 @@ const UNIONS_LEN: usize = 1024;
 
 /// The value of an operand, and all that it depends on: its number, and the registers of its address.
 #[derive(Clone, Copy)]
-struct Operand {
+struct Read {
     inputs: [Set; 3],
     value: Set,
 }
@@ -50,13 +41,12 @@ struct Tracer<'t, 'b, 'd> {
     /// Recent unions with their operands, by a hash of the operands.
     unions: Vec<[Set; 3]>,
     /// The last operand that each instruction has read from memory or from itself.
-    operands: Vec<Option<Operand>>,
+    operands: Vec<Option<Read>>,
     slots: BTreeMap<i64, Set>,
     stores: BTreeMap<Site, (Set, i64, Set)>,
     pointers: BTreeMap<Site, Set>,
     stacks: BTreeMap<Site, Set>,
     pushes: BTreeMap<Site, Set>,
-    info: InstructionInfoFactory,
 }
 
 pub(super) fn trace<'d>(side: &Side<'_, 'd>, graph: &Graph<'d>) -> Values {
@@ -72,19 +62,13 @@ pub(super) fn trace<'d>(side: &Side<'_, 'd>, graph: &Graph<'d>) -> Values {
         pointers: BTreeMap::new(),
         stacks: BTreeMap::new(),
         pushes: BTreeMap::new(),
-        info: InstructionInfoFactory::new(),
     };
     let before = tracer.solve();
     tracer.collect(&before)
 }
 
-fn number_of(register: Register) -> Option<usize> {
-    let number = register.full_register().number();
-    if register.is_gpr() {
-        Some(number)
-    } else {
-        (register.is_vector_register() && number < 16).then_some(XMM0 + number)
-    }
+fn held(registers: &Registers, register: Option<Register>) -> Set {
+    register.map_or(EMPTY, |own| registers[own.number()])
 }
 
 /// The lowest sources of two values.
@@ -115,8 +99,8 @@ impl Tracer<'_, '_, '_> {
     fn solve(&mut self) -> Vec<Option<Registers>> {
         let graph = self.graph;
         let (mut before, mut entry) = (vec![None; graph.code.len()], [EMPTY; FLAGS + 1]);
-        for (number, register) in ARGUMENTS.into_iter().enumerate() {
-            entry[register] = self.set(vec![Source::Argument(number)]);
+        for (number, register) in Register::ARGUMENTS.into_iter().enumerate() {
+            entry[register.number()] = self.set(vec![Source::Argument(number)]);
         }
         before[graph.entry] = Some(entry);
         let (mut open, mut ways_in) = (vec![false; graph.code.len()], vec![0_u32; graph.code.len()]);
@@ -181,9 +165,9 @@ impl Tracer<'_, '_, '_> {
             Values { stacks: self.stacks.values().copied().map(value).collect(), ..Values::default() };
         found.in_frame = self.slots.values().copied().flat_map(value).collect();
         for (site, (base, offset, stored)) in &self.stores {
-            let index = number_of(self.graph.code[*site].memory_index()).zip(before[*site].as_ref());
+            let index = before[*site].as_ref().map(|own| held(own, self.graph.code[*site].index()));
             found.stores.push(Store {
-                index: index.map(|(at, registers)| value(registers[at])).unwrap_or_default(),
+                index: index.map(value).unwrap_or_default(),
                 site: *site,
                 base: value(*base),
                 offset: *offset,
@@ -192,19 +176,19 @@ impl Tracer<'_, '_, '_> {
         }
         for (site, (instruction, registers)) in self.graph.code.iter().zip(before).enumerate() {
             let Some(registers) = registers else { continue };
-            if instruction.op0_kind() == OpKind::Memory {
+            if instruction.is_memory(0) {
                 found.slots.extend(self.graph.slot(site).map(|slot| (site, slot)));
             }
-            if instruction.rflags_read() != 0 {
+            if instruction.flags().reads {
                 found.tests.insert(site, value(registers[FLAGS]));
             }
             if let Some(pointer) = self.pointers.get(&site) {
-                let arguments = ARGUMENTS.map(|register| value(registers[register]));
+                let arguments = Register::ARGUMENTS.map(|register| value(registers[register.number()]));
                 let pushed = if arguments[5].is_empty() { Vec::new() } else { self.pushed(site) };
                 found.calls.insert(site, Call { pointer: value(*pointer), arguments, pushed });
                 found.returned.extend(self.graph.exits.contains(&site).then_some(Source::Result(site)));
-            } else if instruction.flow_control() == FlowControl::Return {
-                found.returned.extend(value(registers[RAX]));
+            } else if instruction.flow() == Flow::Return {
+                found.returned.extend(value(registers[Register::RESULT.number()]));
             }
         }
         found
@@ -259,75 +243,63 @@ impl Tracer<'_, '_, '_> {
 
     fn step(&mut self, site: Site, registers: &mut Registers) {
         let instruction = &self.graph.code[site];
-        let mnemonic = instruction.mnemonic();
-        if instruction.flow_control() != FlowControl::Next && self.graph.calls.contains_key(&site) {
+        let (op, [[first, second], [float, _]]) = (instruction.op(), Register::RESULTS);
+        if instruction.flow() != Flow::Next && self.graph.calls.contains_key(&site) {
             let pointer = self.read(site, 0, registers);
             self.pointers.insert(site, pointer);
-            if mnemonic == Mnemonic::Call {
+            if op == Op::Call {
                 // gcc keeps values in the registers that a callee leaves alone, but they are no arguments then.
                 let before = std::mem::replace(registers, [EMPTY; FLAGS + 1]);
-                for at in PRESERVED {
-                    registers[at] = before[at];
+                for own in Register::PRESERVED.into_iter().chain([Register::STACK]) {
+                    registers[own.number()] = before[own.number()];
                 }
-                registers[RAX] = self.set(vec![Source::Result(site)]);
-                registers[XMM0] = registers[RAX];
-                if super::arities::takes_result(self.graph, site, Register::RDX) {
-                    registers[Register::RDX.number()] = registers[RAX];
+                let has_second = super::arities::takes_result(self.graph, site, second);
+                for own in [first, float].into_iter().chain(has_second.then_some(second)) {
+                    registers[own.number()] = self.set(vec![Source::Result(site)]);
                 }
             }
             return;
         }
-        if mnemonic == Mnemonic::Push {
+        if op == Op::Push {
             let pushed = self.read(site, 0, registers);
             self.pushes.insert(site, pushed);
             return;
         }
-        if mnemonic == Mnemonic::Nop || instruction.flow_control() != FlowControl::Next {
+        if op == Op::Nothing || instruction.flow() != Flow::Next {
             return;
         }
-        let only_operands =
-            InstructionInfoOptions::NO_MEMORY_USAGE | InstructionInfoOptions::NO_REGISTER_USAGE;
-        let info = self.info.info_options(instruction, only_operands);
-        let accesses = [info.op0_access(), info.op1_access(), info.op2_access()];
-        let operands = || (0..instruction.op_count()).zip(accesses);
-        let mut value = if instruction.rflags_read() == 0 { EMPTY } else { registers[FLAGS] };
-        for (operand, access) in operands() {
-            // A conditional move may keep its destination.
-            if reads(access)
-                || access == iced_x86::OpAccess::CondWrite
-                || mnemonic == Mnemonic::Lea && operand == 1
-            {
+        let accesses = instruction.accesses().take(3);
+        let mut value = if instruction.flags().reads { registers[FLAGS] } else { EMPTY };
+        for (operand, access) in accesses.clone() {
+            if access.is_input() || op == Op::Address && operand == 1 {
                 let read = self.read(site, operand, registers);
                 value = self.union(value, read);
             }
         }
-        if has_implicit_operands(instruction) {
-            value = self.union(value, registers[RAX]);
-            (registers[RAX], registers[RDX]) = (value, value);
+        if instruction.has_implicit_operands() {
+            value = self.union(value, registers[first.number()]);
+            (registers[first.number()], registers[second.number()]) = (value, value);
         }
-        let is_twice = instruction.op0_register() != Register::None
-            && instruction.op0_register() == instruction.op1_register();
-        if is_twice && matches!(mnemonic, Mnemonic::Xor | Mnemonic::Pxor | Mnemonic::Xorps | Mnemonic::Test) {
+        if instruction.clears() || op == Op::Test && instruction.has_one_register() {
             let zero = self.set(vec![Source::Number(0)]);
             value = self.union(value, zero);
         }
-        if mnemonic == Mnemonic::Mov && instruction.op0_register() == Register::RSP {
+        if op == Op::Move && instruction.register(0) == Some(Register::STACK) {
             self.stacks.insert(site, value);
         }
-        if instruction.rflags_modified() != 0 {
+        if instruction.flags().writes {
             registers[FLAGS] = value;
         }
         // An exchange gives each operand the value of the other alone. Atomic stores are such exchanges.
-        let exchanged = matches!(mnemonic, Mnemonic::Xchg | Mnemonic::Cmpxchg)
+        let exchanged = matches!(op, Op::Exchange | Op::CompareExchange)
             .then(|| [1, 0].map(|other| self.read(site, other, registers)));
-        for (operand, _) in operands().filter(|(_, access)| writes(*access)) {
+        for (operand, _) in accesses.filter(|(_, access)| access.writes) {
             let value = exchanged.and_then(|values| values.get(operand as usize).copied()).unwrap_or(value);
-            if instruction.op_kind(operand) == OpKind::Register {
-                if let Some(number) = number_of(instruction.op_register(operand)) {
-                    registers[number] = value;
-                }
-            } else if instruction.op_kind(operand) != OpKind::Memory {
-                self.stores.insert(site, (registers[ARGUMENTS[0]], 0, value));
+            if let Some(own) = instruction.register(operand) {
+                registers[own.number()] = value;
+                registers[Register::OTHER] = EMPTY;
+            } else if let Operand::Behind(own) = instruction.operand(operand) {
+                self.stores.insert(site, (registers[own.number()], 0, value));
             } else if let Some(slot) = self.graph.slot(site) {
                 let all = self.union(self.slots.get(&slot).copied().unwrap_or(EMPTY), value);
                 self.slots.insert(slot, all);
@@ -340,25 +312,26 @@ impl Tracer<'_, '_, '_> {
 
     fn read(&mut self, site: Site, operand: u32, registers: &Registers) -> Set {
         let instruction = &self.graph.code[site];
-        let held = |register| if let Some(at) = number_of(register) { registers[at] } else { EMPTY };
-        let (kind, register) = (instruction.op_kind(operand), instruction.op_register(operand));
-        if kind == OpKind::Register && register != Register::RSP {
-            return held(register);
+        let kind = instruction.operand(operand);
+        if let Operand::Register(own) = kind
+            && own != Register::STACK
+        {
+            return registers[own.number()];
         }
-        let inputs = [operand, held(instruction.memory_base()), held(instruction.memory_index())];
+        let inputs = [operand, held(registers, instruction.base()), held(registers, instruction.index())];
         if let Some(known) = self.operands[site]
             && known.inputs == inputs
         {
             return known.value;
         }
         let sources = match kind {
-            OpKind::Register => vec![Source::Frame(self.graph.depths()[site])],
-            OpKind::Memory if instruction.mnemonic() == Mnemonic::Lea => self.sum(site, registers),
-            OpKind::Memory => self.load(site, registers),
+            Operand::Register(_) => vec![Source::Frame(self.graph.depths()[site])],
+            Operand::Memory if instruction.op() == Op::Address => self.sum(site, registers),
+            Operand::Memory => self.load(site, registers),
             _ => Vec::from_iter(match immediate_address(self.side, instruction) {
                 Some(address) => self.pointer(address),
                 // The same number is extended with or without its sign, depending on the instruction.
-                None => instruction.try_immediate(operand).ok().map(|number| {
+                None => instruction.number(operand).map(|number| {
                     Source::Number(if i32::try_from(number as i64).is_ok() {
                         u64::from(number as u32)
                     } else {
@@ -369,18 +342,18 @@ impl Tracer<'_, '_, '_> {
         };
         let value = self.set(sources);
         // The content of a slot also depends on the stores to it.
-        self.operands[site] = self.graph.slot(site).is_none().then_some(Operand { inputs, value });
+        self.operands[site] = self.graph.slot(site).is_none().then_some(Read { inputs, value });
         value
     }
 
-    /// The result of `lea`.
+    /// The result of [`Op::Address`].
     fn sum(&mut self, site: Site, registers: &Registers) -> Value {
         let instruction = &self.graph.code[site];
         if let Some(slot) = self.graph.slot(site) {
             return vec![Source::Frame(slot)];
         }
         let (base, offset) = self.address(instruction, registers);
-        let all = self.union(base, number_of(instruction.memory_index()).map_or(EMPTY, |at| registers[at]));
+        let all = self.union(base, held(registers, instruction.index()));
         let mut sources = self.sets[all as usize].clone();
         // The compiler is free to derive an address from any other in the same object.
         let is_address = sources.iter().any(|source| matches!(source, Source::Address(_)));
@@ -393,7 +366,7 @@ impl Tracer<'_, '_, '_> {
         let side = self.side;
         if let Some(slot) = self.graph.slot(at) {
             // A struct is copied in pieces that hold several members.
-            let covered = slot..slot.saturating_add(instruction.memory_size().size().max(1) as i64);
+            let covered = slot..slot.saturating_add(instruction.len().max(1) as i64);
             let stored = self.slots.range(covered).flat_map(|(_, set)| &self.sets[*set as usize]);
             return stored.copied().chain([Source::Slot(slot)]).collect();
         }
@@ -402,27 +375,17 @@ impl Tracer<'_, '_, '_> {
                 let Some(Target::Local(id)) = target(side, address) else { return Vec::new() };
                 return vec![Source::Address((id, 0))];
             }
-            if matches!(self.pointer(address), Some(Source::Literal(_)))
-                && instruction.memory_index() == Register::None
-            {
-                return Vec::from_iter(
-                    side.build.read(address, instruction.memory_size().size() as u64).map(digest),
-                );
+            if matches!(self.pointer(address), Some(Source::Literal(_))) && instruction.index().is_none() {
+                return Vec::from_iter(side.build.read(address, instruction.len() as u64).map(digest));
             }
         }
         let (base, offset) = self.address(instruction, registers);
-        let content = |source: &Source| match *source {
-            Source::Argument(number) => Some(Source::InArgument(number)),
-            Source::Result(call) => Some(Source::InResult(call)),
-            Source::Address((id, start)) => Some(Source::Content((id, start.wrapping_add(offset)))),
-            Source::Frame(slot) => Some(Source::Slot(slot.wrapping_add(offset))),
-            Source::Content(_) | Source::InArgument(_) | Source::InResult(_) => Some(*source),
-            Source::Number(_) | Source::Literal(_) | Source::Slot(_) => None,
-        };
-        let mut sources: Value = self.sets[base as usize].iter().filter_map(content).collect();
+
+        let mut sources: Value =
+            self.sets[base as usize].iter().filter_map(|own| own.content(offset)).collect();
         // An entry of a static table also depends on the result that selects it.
-        if let Some(index) = number_of(instruction.memory_index()) {
-            let both = self.union(base, registers[index]);
+        if let Some(index) = instruction.index() {
+            let both = self.union(base, registers[index.number()]);
             let parts = &self.sets[both as usize];
             if parts.iter().any(|source| matches!(source, Source::Address(_) | Source::Literal(_))) {
                 sources.extend(parts.iter().filter(|source| matches!(source, Source::Result(_))));
@@ -433,17 +396,15 @@ impl Tracer<'_, '_, '_> {
 
     /// The base and the offset of a memory operand outside the frame.
     fn address(&mut self, instruction: &Instruction, registers: &Registers) -> (Set, i64) {
-        let offset = instruction.memory_displacement64() as i64;
-        if instruction.segment_prefix() == Register::FS {
+        let offset = instruction.offset() as i64;
+        if instruction.is_thread_local() {
             return (self.set(vec![Source::Address((THREAD, 0))]), offset);
         }
         if let Some(address) = operand_address(self.side, instruction) {
             return (self.set(Vec::from_iter(self.pointer(address))), 0);
         }
-        let held = |register| number_of(register).map_or(EMPTY, |at| registers[at]);
-        let index =
-            if instruction.memory_index_scale() == 1 { held(instruction.memory_index()) } else { EMPTY };
-        (self.union(held(instruction.memory_base()), index), offset)
+        let index = instruction.index().filter(|_| instruction.scale() == 1);
+        (self.union(held(registers, instruction.base()), held(registers, index)), offset)
     }
 
     /// An address as a source. Unnamed data with pointers is left out, since its bytes depend on the linker.

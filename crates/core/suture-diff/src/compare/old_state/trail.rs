@@ -50,9 +50,9 @@ impl Trail {
         for (function, sites) in &self.loops {
             let graph = program.graph(*function);
             for one in sites.iter().map(|site| &graph.code[*site]) {
-                match all.last_mut().filter(|last| last.end == one.ip()) {
-                    Some(last) => last.end = one.next_ip(),
-                    None => all.push(Range { start: one.ip(), end: one.next_ip() }),
+                match all.last_mut().filter(|last| last.end == one.start()) {
+                    Some(last) => last.end = one.end(),
+                    None => all.push(Range { start: one.start(), end: one.end() }),
                 }
             }
         }

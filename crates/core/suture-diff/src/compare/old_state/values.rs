@@ -34,6 +34,24 @@ pub(super) enum Source {
     Slot(i64),
 }
 
+impl Source {
+    pub(super) fn number(&self) -> Option<u64> {
+        if let Self::Number(own) = self { Some(*own) } else { None }
+    }
+
+    /// The memory at an offset from a pointer.
+    pub(super) fn content(self, offset: i64) -> Option<Self> {
+        match self {
+            Self::Argument(number) => Some(Self::InArgument(number)),
+            Self::Result(call) => Some(Self::InResult(call)),
+            Self::Address((id, start)) => Some(Self::Content((id, start.wrapping_add(offset)))),
+            Self::Frame(slot) => Some(Self::Slot(slot.wrapping_add(offset))),
+            Self::Content(_) | Self::InArgument(_) | Self::InResult(_) => Some(self),
+            Self::Number(_) | Self::Literal(_) | Self::Slot(_) => None,
+        }
+    }
+}
+
 /// Sources, ascending.
 pub(super) type Value = Vec<Source>;
 

@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use iced_x86::{ConditionCode, Instruction, Register};
 use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::arguments::{Escape, stored_by_call};
 use super::graph::Site;
-use super::index::{Target, operand_address, reads_memory};
+use super::index::{Target, operand_address};
 use super::lazy::compared;
 use super::outputs::Version;
 use super::phases::{Paths, Phases};
 use super::program::Program;
 use super::results::Change;
 use super::values::{Place, Source, THREAD};
+use crate::arch::Instruction;
 use crate::data;
 use crate::pairs::Pairs;
 use crate::side::EntityId;
@@ -104,7 +104,7 @@ fn reads_without(
     };
     let reads = |(one, is_reached): (&Instruction, bool)| {
         is_reached
-            && reads_memory(one)
+            && one.reads_memory()
             && operand_address(side, one).and_then(|at| side.at(at)) == Some(variable)
     };
     let is_test = |tested: &Vec<Source>| matches!(compared(tested), Some(((id, _), 0)) if id == variable);
@@ -148,7 +148,7 @@ pub(super) fn moved(program: &Program<'_, '_>, table: EntityId) -> Option<Refusa
         program.values(*user).calls.iter().any(|(site, call)| {
             let mut numbers = (0..call.arguments.len()).filter(|number| is_element(&call.arguments[*number]));
             // A call through the table leaves its address in some register.
-            let dispatches = program.graph(*user).code[*site].memory_index() != Register::None
+            let dispatches = program.graph(*user).code[*site].index().is_some()
                 && call
                     .pointer
                     .iter()
@@ -175,19 +175,16 @@ struct Codes {
 
 impl Codes {
     fn add(&mut self, change: usize, version: Version<'_, '_>) {
-        let (values, graph) =
-            (version.program.values(version.function), version.program.graph(version.function));
+        let (values, graph) = (version.values(), version.graph());
         for store in &values.stores {
             let place = store.places().next().or_else(|| version.program.variable_behind(&store.base));
             if let Some(place) = place.and_then(|place| version.old_place(place)) {
-                let numbers = store.value.iter().filter_map(|source| {
-                    if let Source::Number(number) = source { Some((change, *number)) } else { None }
-                });
+                let numbers = store.value.iter().filter_map(|source| Some((change, source.number()?)));
                 self.stored.entry(place).or_default().extend(numbers);
             }
         }
         for (site, tested) in &values.tests {
-            if matches!(graph.code[*site].condition_code(), ConditionCode::e | ConditionCode::ne)
+            if graph.code[*site].tests_equality()
                 && let Some((place, number)) = compared(tested)
                 && let Some(place) = version.old_place(place)
             {
@@ -217,17 +214,14 @@ pub(super) fn renumbered(changes: &[Change<'_, '_>]) -> BTreeSet<EntityId> {
 /// Refuses a larger allocation whose old objects live on, if other new code has a bound that only fits the new size.
 pub(super) fn outgrown(maker: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> Option<Refusal> {
     // No allocation is larger, so Rust uses the numbers above as the tags of enums.
-    let number = |source: &Source| match *source {
-        Source::Number(number) if i64::try_from(number).is_ok() => Some(number),
-        _ => None,
-    };
+    let number = |source: &Source| source.number().filter(|number| i64::try_from(*number).is_ok());
     let sizes = |Version { program, function, .. }: Version<'_, '_>| -> BTreeSet<u64> {
         let values = program.values(function);
         let calls = values.calls.iter().filter(|(site, _)| program.allocates(function, **site));
         calls.filter_map(|(_, call)| call.arguments[..2].iter().flatten().filter_map(number).max()).collect()
     };
     let bounds = |version: Version<'_, '_>| -> BTreeSet<u64> {
-        let values = version.program.values(version.function);
+        let values = version.values();
         let passed = values.calls.values().flat_map(|call| &call.arguments);
         values.tests.values().chain(passed).flatten().filter_map(number).collect()
     };
@@ -243,5 +237,5 @@ pub(super) fn outgrown(maker: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> Op
         program.name(user.old.function)
     );
     let help = "enlarge them in a suture_pre_apply hook, or restart with the new build";
-    Some(data::refusal(RefusalCode::DataResized, program.side.entity(maker.old.function), &message, help))
+    Some(maker.refusal(RefusalCode::DataResized, &message, help))
 }

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use iced_x86::{Mnemonic, OpKind};
-
 use super::graph::Site;
 use super::outputs::{Sink, Version};
 use super::values::{Source, Store, Value};
 use super::{formats, library};
+use crate::arch::Op;
 use crate::side::EntityId;
 
 /// One instruction may write several members of this size, in bytes.
@@ -121,7 +120,7 @@ pub(super) fn pointers(base: &[Source]) -> usize {
 }
 
 fn stores(version: Version<'_, '_>) -> Vec<Write> {
-    let (graph, values) = (version.program.graph(version.function), version.program.values(version.function));
+    let (graph, values) = (version.graph(), version.values());
     let mut found = Vec::new();
     let receiver = |source: &Source| match source {
         Source::Result(site)
@@ -133,20 +132,19 @@ fn stores(version: Version<'_, '_>) -> Vec<Write> {
     };
     let is_read = |store: &Store| {
         graph.code.iter().any(|one| {
-            let reads_memory = one.op1_kind() == OpKind::Memory
-                || one.op0_kind() == OpKind::Memory && one.mnemonic() != Mnemonic::Mov;
-            reads_memory && one.memory_displacement64() as i64 == store.offset
+            (one.is_memory(1) || one.is_memory(0) && one.op() != Op::Move)
+                && one.offset() as i64 == store.offset
         })
     };
     for store in values.stores.iter().filter(|store| !graph.calls.contains_key(&store.site)) {
         let producer = graph.producer(store.site);
-        let kind = match producer.mnemonic() {
-            Mnemonic::Or => Kind::Flags(producer.try_immediate(1).ok()),
-            Mnemonic::Mov | Mnemonic::Movzx
-                if producer.op1_kind() == OpKind::Memory
+        let kind = match producer.op() {
+            Op::Or => Kind::Flags(producer.number(1)),
+            Op::Move | Op::Widen
+                if producer.is_memory(1)
                     && store.value.iter().all(|source| matches!(source, Source::InArgument(_))) =>
             {
-                Kind::Member(producer.memory_displacement64())
+                Kind::Member(producer.offset())
             }
             _ => Kind::Other,
         };
@@ -155,17 +153,15 @@ fn stores(version: Version<'_, '_>) -> Vec<Write> {
             callees: Vec::new(),
             base: store.base.iter().flat_map(receiver).collect(),
             offset: store.offset,
-            len: Some(graph.code[store.site].memory_size().size() as i64),
+            len: Some(graph.code[store.site].len() as i64),
             is_indexed: !store.index.is_empty(),
             is_work: false,
             is_sum: store.is_update() && !matches!(kind, Kind::Flags(_))
-                || matches!(
-                    producer.mnemonic(),
-                    Mnemonic::Inc | Mnemonic::Dec | Mnemonic::Add | Mnemonic::Sub | Mnemonic::Lea
-                ) && store
-                    .value
-                    .iter()
-                    .any(|source| store.base.iter().any(|base| content(*base) == Some(*source)))
+                || producer.is_sum()
+                    && store
+                        .value
+                        .iter()
+                        .any(|source| store.base.iter().any(|base| base.content(0) == Some(*source)))
                     && is_read(store),
             kind,
             value: store.value.clone(),
@@ -294,21 +290,11 @@ fn descend(
     found
 }
 
-fn content(pointer: Source) -> Option<Source> {
-    match pointer {
-        Source::Argument(number) | Source::InArgument(number) => Some(Source::InArgument(number)),
-        Source::Result(made) | Source::InResult(made) => Some(Source::InResult(made)),
-        Source::Address(place) | Source::Content(place) => Some(Source::Content(place)),
-        Source::Frame(slot) => Some(Source::Slot(slot)),
-        Source::Number(_) | Source::Literal(_) | Source::Slot(_) => None,
-    }
-}
-
 /// A source in the callee at `site`, as its caller knows it.
 fn as_passed(source: Source, site: Site, arguments: &[Value; 6]) -> Value {
     match source {
         Source::Argument(number) => arguments[number].clone(),
-        Source::InArgument(number) => arguments[number].iter().copied().filter_map(content).collect(),
+        Source::InArgument(number) => arguments[number].iter().filter_map(|own| own.content(0)).collect(),
         Source::Result(_) | Source::InResult(_) => vec![Source::Result(site)],
         Source::Frame(_) | Source::Slot(_) => Vec::new(),
         _ => vec![source],

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use iced_x86::{Decoder, DecoderOptions};
 use suture_elf::relocations::kind;
 
 use super::refusal;
@@ -96,9 +95,7 @@ pub(super) fn pooled(side: &Side<'_, '_>, holder: EntityId, field: &Field) -> Ve
     if !field.accesses || field.form == Form::Branch || relocations(8).is_empty() || !is_unnamed() {
         return Vec::new();
     }
-    let mut code = Decoder::new(64, side.bytes(holder).unwrap_or_default(), DecoderOptions::NONE).into_iter();
-    let instruction = code.find(|instruction| instruction.next_ip() == u64::from(field.end));
-    let loaded = relocations(instruction.map_or(0, |instruction| instruction.memory_size().size() as u64));
+    let loaded = relocations(side.instruction_with(holder, field).map_or(0, |one| one.len() as u64));
     let function = |place: u64| {
         let id = side.at(fields::pointer(side.build, place)?)?;
         (side.entity(id).kind == EntityKind::Function).then_some((place, id))

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use iced_x86::{Instruction, Register};
+use iced_x86::Register::{RAX, RBX, RSP};
+use suture_diff::arch::{Instruction, Register};
 use suture_diff::formulas::Code;
 use suture_flow::{Action, Body, Effect};
 
@@ -24,7 +25,7 @@ impl<'a, 'd> Function<'a, 'd> {
         decoded: &[Decoded],
         symbol: impl Fn(usize) -> Option<u32> + 'a,
     ) -> Self {
-        let instructions = decoded.iter().map(|own| own.instruction).collect();
+        let instructions = decoded.iter().map(|own| Instruction(own.instruction)).collect();
         Self { instructions, loops: body.loops(), body, symbol: Box::new(symbol) }
     }
 }
@@ -55,8 +56,8 @@ impl Code for Function<'_, '_> {
     }
 
     fn slot(&self, at: usize) -> Option<i64> {
-        let instruction = &self.instructions[at];
-        (instruction.memory_base() == Register::RSP).then(|| instruction.memory_displacement64() as i64)
+        let instruction = &self.instructions[at].0;
+        (instruction.memory_base() == RSP).then(|| instruction.memory_displacement64() as i64)
     }
 
     fn symbol(&self, at: usize) -> Option<u32> {
@@ -70,13 +71,13 @@ impl Code for Function<'_, '_> {
     }
 
     fn copied(&self, at: usize) -> Option<[Register; 2]> {
-        (self.body.callee(at) == "runtime.memmove").then_some([Register::RAX, Register::RBX])
+        (self.body.callee(at) == "runtime.memmove").then_some([RAX, RBX].map(Register))
     }
 
     /// The rewriter moves a new object to make room for added fields. It still counts as the same.
     fn returns_in(&self, at: usize, register: Register) -> bool {
         let step = &self.body.steps[at];
         !self.body.callee(at).contains(".sutureMade_")
-            && place(register).is_some_and(|own| step.action == Action::Call || step.writes.contains(&own))
+            && place(register.0).is_some_and(|own| step.action == Action::Call || step.writes.contains(&own))
     }
 }

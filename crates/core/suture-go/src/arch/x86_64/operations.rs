@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, OpKind, Register};
-use suture_diff::formulas::has_implicit_operands;
+
+use suture_diff::arch;
 use suture_flow::{Action, Operator, PASSED, Place, Step};
 
 use super::blocks::Block;
@@ -115,14 +116,10 @@ pub(super) fn place(register: Register) -> Option<Place> {
 }
 
 /// The reverse of that.
-pub(crate) fn register(place: Place) -> Option<Register> {
+pub(crate) fn register(place: Place) -> Option<arch::Register> {
     let Place::Register(number) = place else { return None };
-    Some(
-        REGISTERS
-            .get(usize::from(number))
-            .copied()
-            .unwrap_or_else(|| Register::ZMM0 + u32::from(number - FLOATS.start)),
-    )
+    let vector = || Register::ZMM0 + u32::from(number - FLOATS.start);
+    Some(arch::Register(REGISTERS.get(usize::from(number)).copied().unwrap_or_else(vector)))
 }
 
 fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) -> Step<'static> {
@@ -167,7 +164,7 @@ fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) ->
         reads.extend(places.into_iter().flatten().filter(|_| is_read));
         writes.extend(places.into_iter().flatten().filter(|_| is_written));
     }
-    if has_implicit_operands(instruction) {
+    if arch::Instruction(*instruction).has_implicit_operands() {
         reads.extend(place(Register::RAX));
         writes.extend([Register::RAX, Register::RDX].into_iter().filter_map(place));
     }
@@ -203,7 +200,7 @@ fn operation(instruction: &Instruction, factory: &mut InstructionInfoFactory) ->
 fn operator(instruction: &Instruction, number: u64) -> Option<Operator> {
     let sum = |lowers| if lowers { Operator::Subtract } else { Operator::Add };
     Some(match instruction.mnemonic() {
-        _ if has_implicit_operands(instruction) => Operator::Scale,
+        _ if arch::Instruction(*instruction).has_implicit_operands() => Operator::Scale,
         Mnemonic::Inc | Mnemonic::Add | Mnemonic::Xadd => sum(is_negative(number)),
         Mnemonic::Dec | Mnemonic::Sub | Mnemonic::Neg => sum(!is_negative(number)),
         Mnemonic::Lea => sum(is_negative(instruction.memory_displacement64())),
