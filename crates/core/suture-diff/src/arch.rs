@@ -76,7 +76,7 @@ pub(crate) enum Relation {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Operand {
+pub(crate) enum OperandKind {
     Register(Register),
     Memory,
     /// Any number of elements that a register points to.
@@ -103,15 +103,15 @@ impl Access {
 
 impl Instruction {
     pub(crate) fn register(&self, operand: u32) -> Option<Register> {
-        if let Operand::Register(own) = self.operand(operand) { Some(own) } else { None }
+        if let OperandKind::Register(own) = self.operand(operand) { Some(own) } else { None }
     }
 
     pub(crate) fn number(&self, operand: u32) -> Option<u64> {
-        if let Operand::Number(own) = self.operand(operand) { Some(own) } else { None }
+        if let OperandKind::Number(own) = self.operand(operand) { Some(own) } else { None }
     }
 
     pub(crate) fn is_memory(&self, operand: u32) -> bool {
-        self.operand(operand) == Operand::Memory
+        self.operand(operand) == OperandKind::Memory
     }
 
     pub(crate) fn has_memory(&self) -> bool {

@@ -4,9 +4,9 @@
 //! program optimization", 1973). Instructions with unknown predecessors (landing pads, jump table
 //! cases) start with the join of all states.
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpAccess};
+use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic};
 
-use crate::fields::is_near_branch;
+use crate::arch::x86_64::operands::is_near_branch;
 use crate::side::{EntityId, Side};
 
 /// The abstract state before an instruction.
@@ -119,16 +119,4 @@ fn goes_on(instruction: &Instruction) -> bool {
         instruction.flow_control(),
         FlowControl::Return | FlowControl::UnconditionalBranch | FlowControl::IndirectBranch
     )
-}
-
-/// Whether the access may read.
-pub(crate) fn reads(access: OpAccess) -> bool {
-    use OpAccess::{CondRead, Read, ReadCondWrite, ReadWrite};
-    matches!(access, Read | CondRead | ReadWrite | ReadCondWrite)
-}
-
-/// Whether the access may write.
-pub(crate) fn writes(access: OpAccess) -> bool {
-    use OpAccess::{CondWrite, ReadCondWrite, ReadWrite, Write};
-    matches!(access, Write | CondWrite | ReadWrite | ReadCondWrite)
 }

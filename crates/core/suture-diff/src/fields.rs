@@ -8,10 +8,12 @@
 //! [`suture_elf::arch::x86_64`] lists the relocation types and their values. Any type that
 //! can't be emitted yields [`Form::Unsupported`], and its function is refused.
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, OpKind, Register};
+use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, Register};
 use suture_elf::arch::x86_64::{self, Stored};
 use suture_elf::relocations::kind;
 use suture_elf::{Build, Relocation, Slot, SymbolKind};
+
+use crate::arch::x86_64::operands::is_near_branch;
 
 /// A field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -429,13 +431,4 @@ impl Named {
         }
         Self { symbol: (!found.name.is_empty()).then_some(symbol), ..Self::default() }
     }
-}
-
-/// Whether the instruction jumps to or calls a fixed address.
-pub(crate) fn is_near_branch(instruction: &Instruction) -> bool {
-    instruction.op_count() > 0
-        && matches!(
-            instruction.op0_kind(),
-            OpKind::NearBranch16 | OpKind::NearBranch32 | OpKind::NearBranch64
-        )
 }

@@ -21,7 +21,7 @@ use suture_change::paths::Paths;
 
 use self::definitions::{Definitions, Location, inputs};
 pub use self::members::{Members, Role, Store, changed_calls};
-use crate::arch::{Flow, Instruction, Op, Operand, Register};
+use crate::arch::{Flow, Instruction, Op, OperandKind, Register};
 
 /// Stands for a position that a loop advances, and for a value that is nested too deeply.
 const OPAQUE: u32 = 0x9e37_79b9;
@@ -100,7 +100,6 @@ impl Formula {
     fn number(&self) -> u32 {
         match self.alternatives.first() {
             Some(only) if self.alternatives.len() == 1 => *only,
-
             _ => fingerprint(self),
         }
     }
@@ -308,7 +307,13 @@ impl<C: Code> Formulas<C> {
             Op::Compare => operand(0).wrapping_sub(operand(1)),
             Op::Step(step) => sum([(1, operand(0)), (step as u32, 1)]),
             Op::Negate => sum([(u32::MAX, operand(0))]),
-            Op::Multiply if last > 0 => sum([(operand(last - 1), operand(last))]),
+            Op::Multiply if last > 0 => {
+                let factors = (operand(last - 1), operand(last));
+                // Each squaring loses bits, until all numbers give 0 or 1.
+                let is_worn = factors.0.min(factors.1) > 1 && sum([factors]) % (1 << 24) <= 1;
+                self.is_cut.update(|is_cut| is_cut || is_worn);
+                sum([factors])
+            }
             Op::ShiftLeft if operand(1) < 16 => sum([(1 << operand(1), operand(0))]),
             Op::ShiftRight if operand(1) == 63 => SIGN,
             Op::And if [operand(0), operand(1)].contains(&SIGN) => operand(0) ^ operand(1) ^ SIGN,
@@ -348,10 +353,10 @@ impl<C: Code> Formulas<C> {
     fn operand(&mut self, at: usize, number: u32) -> Formula {
         let instruction = self.code.instructions()[at];
         match (instruction.operand(number), self.code.slot(at)) {
-            (Operand::Register(Register::STACK), _) => Formula::of(FRAME),
-            (Operand::Register(own), _) => self.held(at, own),
-            (Operand::Memory, Some(slot)) => self.read(at, Location::Slot(slot)),
-            (Operand::Memory, None) => Formula::of(content(match self.address(at) {
+            (OperandKind::Register(Register::STACK), _) => Formula::of(FRAME),
+            (OperandKind::Register(own), _) => self.held(at, own),
+            (OperandKind::Memory, Some(slot)) => self.read(at, Location::Slot(slot)),
+            (OperandKind::Memory, None) => Formula::of(content(match self.address(at) {
                 // The members of a loop's element differ by their offsets. Those of a changed member or a buffer's bytes say nothing.
                 OPAQUE if number > 0 && matches!(instruction.len(), 4 | 8) => {
                     OPAQUE.wrapping_add(instruction.offset() as u32)

@@ -21,8 +21,9 @@ mod entry;
 use iced_x86::{Code, Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic};
 
 use crate::arch::x86_64::assembly::Assembly;
+use crate::arch::x86_64::operands::is_near_branch;
 use crate::emit::Emitter;
-use crate::fields::{self, is_near_branch};
+use crate::fields;
 use crate::names;
 use crate::side::{EntityId, Side};
 use suture_delta::model::{

@@ -12,7 +12,7 @@ use crate::{go, jvm};
 const SIZES: [usize; 4] = [1, 4, 12, 70];
 
 /// `RESULT` stands for a function with another result.
-const C: [(&str, &str); 11] = [
+const C: [(&str, &str); 13] = [
     (
         "callers",
         "RESULT int f$_0(int u) { return fix$(u); } ⟨int f$_@(int u) { return f$_%(u); }⟩
@@ -41,6 +41,8 @@ const C: [(&str, &str); 11] = [
         "conditions",
         "void fix$(int u) { if (own$->other «>|<» u) { ⟨if (keys[@] > u) { putchar(@);⟩ own$->rights = 0; ⟨}⟩ } }",
     ),
+    ("squares", "void fix$(int u) { unsigned r = u «+|-» own$->other; ⟨r *= r;⟩ own$->rights = r; }"),
+    ("odd_squares", "void fix$(int u) { unsigned r = 1 + u «+|-» own$->other; ⟨r *= r;⟩ own$->rights = r; }"),
     ("text", r#"void fix$(int u) { own$->text = "⟨abcdefgh⟩«old|new»"; }"#),
     (
         "arguments",
@@ -58,7 +60,7 @@ const C: [(&str, &str); 11] = [
     ("sources", "RESULT void use$(int u) { own$->rights = ⟨keys[@] + ⟩fix$(u); }"),
 ];
 
-const GO: [(&str, &str); 9] = [
+const GO: [(&str, &str); 10] = [
     (
         "callers",
         "RESULT\nfunc f$_0(u int) int { return fix$(u) }⟨\nfunc f$_@(u int) int { return f$_%(u) }⟩
@@ -79,6 +81,7 @@ func fix$(u int) { f$_#().rights = «9|5» }",
         "conditions",
         "\nfunc fix$(u int) { if own$.other «>|<» u { ⟨if keys[@] > u { println(@); ⟩own$.rights = 0⟨ }⟩ } }",
     ),
+    ("squares", "\nfunc fix$(u int) { r := u «+|-» own$.other; ⟨r *= r; ⟩own$.rights = r }"),
     ("arguments", "RESULT\nfunc f$(⟨a@, ⟩r int) { own$.rights = r }\nfunc use$(u int) { f$(⟨u, ⟩fix$(u)) }"),
     (
         "stores",

@@ -47,6 +47,18 @@ fn a_loop_that_begins_after_the_switch_is_no_old_state() {
 }
 
 #[test]
+#[should_panic(expected = "a known miss")]
+fn a_flag_that_outlives_its_loop_is_missed() {
+    let pair = Pair::build("c/flag_after_loop.c", "gcc -O0");
+    pair.diff();
+    let mut target = pair.start();
+    assert_eq!(target.ask("l"), "1");
+    assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
+    assert_eq!(target.ask("x"), "1");
+    assert!(!target.is_protected(), "a known miss");
+}
+
+#[test]
 fn a_result_that_goes_to_unknown_callers_applies_with_a_doubt() {
     for (option, expected) in [("", "none-found"), (" -DPOINTER", "unknown")] {
         let pair = Pair::build("c/unknown_callers.c", &format!("gcc -O2{option}"));

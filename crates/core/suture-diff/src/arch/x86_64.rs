@@ -2,6 +2,7 @@
 
 pub(crate) mod assembly;
 pub(super) mod instruction;
+pub(crate) mod operands;
 pub(super) mod patterns;
 pub(crate) mod range_thunk;
 pub(super) mod registers;

@@ -7,7 +7,7 @@ use suture_change::paths::{reached, reversed};
 
 use super::{Code, Output};
 
-use crate::arch::{Instruction, Op, Operand, Register, Relation};
+use crate::arch::{Instruction, Op, OperandKind, Register, Relation};
 
 /// A branch that is further from the use of a value, in instructions, is no part of its expression.
 pub(super) const NEAR_MAX: usize = 256;
@@ -244,8 +244,8 @@ fn is_near(code: &impl Code, from: usize, to: usize) -> bool {
 fn copied(code: &impl Code, at: usize) -> Option<Location> {
     let instruction = &code.instructions()[at];
     match (instruction.op(), instruction.operand(1)) {
-        (Op::Move, Operand::Register(own)) if own != Register::STACK => Some(Location::Register(own)),
-        (Op::Move, Operand::Memory) => code.slot(at).map(Location::Slot),
+        (Op::Move, OperandKind::Register(own)) if own != Register::STACK => Some(Location::Register(own)),
+        (Op::Move, OperandKind::Memory) => code.slot(at).map(Location::Slot),
         _ => None,
     }
 }

@@ -7,7 +7,8 @@ use iced_x86::{
 };
 
 use super::value::{Roots, Shift, Value};
-use crate::dataflow::{Lattice, writes};
+use crate::arch::x86_64::operands::writes;
+use crate::dataflow::Lattice;
 
 /// The size of a pointer in bytes.
 const POINTER_LEN: usize = 8;

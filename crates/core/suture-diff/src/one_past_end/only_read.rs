@@ -13,8 +13,8 @@ use iced_x86::{
 
 use super::machine::{Machine, Named, is_conditional_move, is_zeroing};
 use super::value::{Roots, Value};
-use crate::dataflow::{self, Lattice, ProgramPoint, reads, writes};
-use crate::fields::is_near_branch;
+use crate::arch::x86_64::operands::{is_near_branch, reads, writes};
+use crate::dataflow::{self, Lattice, ProgramPoint};
 use crate::side::{EntityKind, Side};
 
 /// Argument registers (psABI x86-64, 3.2.3).

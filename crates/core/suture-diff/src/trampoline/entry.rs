@@ -16,11 +16,11 @@ use iced_x86::{
     Code, Decoder, DecoderOptions, FlowControl, Instruction, InstructionInfoFactory, OpAccess, Register,
 };
 
+use crate::arch::x86_64::operands::{is_near_branch, reads, writes};
 use crate::base_patches::Top;
-use crate::dataflow;
 use crate::emit::Emitter;
 use crate::equivalence::Same;
-use crate::fields::{self, is_near_branch};
+use crate::fields;
 use crate::frames::OutOfLine;
 use crate::side::{EntityId, Side};
 use suture_delta::model::{Entered, Range, SectionKind, SymbolKind, Target};
@@ -157,7 +157,7 @@ fn undo(first: &Instruction, new: &Side<'_, '_>, id: EntityId) -> Option<u32> {
     let mut factory = InstructionInfoFactory::new();
     let info = factory.info(first);
     let is_harmless = info.used_memory().is_empty()
-        && info.used_registers().iter().filter(|used| dataflow::writes(used.access())).all(|used| {
+        && info.used_registers().iter().filter(|used| writes(used.access())).all(|used| {
             let register = used.register().full_register();
             register.is_gpr64() && !KEPT.contains(&register) && is_unused(new, id, register)
         });
@@ -195,7 +195,7 @@ fn is_unused(side: &Side<'_, '_>, function: EntityId, register: Register) -> boo
             if used.register().full_register() != register {
                 continue;
             }
-            if dataflow::reads(used.access()) {
+            if reads(used.access()) {
                 return false;
             }
             is_written |= used.access() == OpAccess::Write && used.register().size() >= DWORD;

@@ -13,7 +13,8 @@ use iced_x86::{
 
 use suture_elf::BuildKind;
 
-use crate::dataflow::{self, Lattice, ProgramPoint, reads, writes};
+use crate::arch::x86_64::operands::{reads, writes};
+use crate::dataflow::{self, Lattice, ProgramPoint};
 use crate::side::{EntityId, Side};
 
 /// An instruction that refers to an object.

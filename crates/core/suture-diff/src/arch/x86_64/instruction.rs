@@ -7,8 +7,9 @@ use iced_x86::{
     Mnemonic as M, OpAccess, OpKind, Register as Name,
 };
 
+use super::operands::{is_near_branch, reads, writes};
 use super::registers::Register;
-use crate::arch::{Access, Flow, Op, Operand, Relation};
+use crate::arch::{Access, Flow, Op, OperandKind, Relation};
 
 /// One instruction. Operand 0 takes its result, and at most one operand is in memory.
 #[derive(Debug, Clone, Copy, Default)]
@@ -26,7 +27,7 @@ pub(crate) fn decode(bytes: &[u8], address: u64) -> impl Iterator<Item = Instruc
 
 fn access(own: OpAccess) -> Access {
     let may_keep = matches!(own, OpAccess::CondWrite | OpAccess::ReadCondWrite);
-    Access { reads: crate::dataflow::reads(own), writes: crate::dataflow::writes(own), may_keep }
+    Access { reads: reads(own), writes: writes(own), may_keep }
 }
 
 impl Instruction {
@@ -87,7 +88,7 @@ impl Instruction {
 
     /// The address that a direct jump, branch or call names.
     pub(crate) fn target(&self) -> Option<u64> {
-        crate::fields::is_near_branch(&self.0).then(|| self.0.near_branch_target())
+        is_near_branch(&self.0).then(|| self.0.near_branch_target())
     }
 
     /// Whether it jumps on a test of the flags.
@@ -118,15 +119,17 @@ impl Instruction {
         if self.widens_result() { 2 } else { self.0.op_count() }
     }
 
-    pub(crate) fn operand(&self, number: u32) -> Operand {
+    pub(crate) fn operand(&self, number: u32) -> OperandKind {
         match self.0.op_kind(number) {
-            OpKind::Register if number == 1 && self.widens_result() => Operand::Register(Register::RESULT),
-            OpKind::Register => {
-                Register::of(self.0.op_register(number)).map_or(Operand::Other, Operand::Register)
+            OpKind::Register if number == 1 && self.widens_result() => {
+                OperandKind::Register(Register::RESULT)
             }
-            OpKind::Memory => Operand::Memory,
-            OpKind::MemoryESRDI | OpKind::MemorySegRDI => Operand::Behind(Register(Name::RDI)),
-            _ => self.0.try_immediate(number).map_or(Operand::Other, Operand::Number),
+            OpKind::Register => {
+                Register::of(self.0.op_register(number)).map_or(OperandKind::Other, OperandKind::Register)
+            }
+            OpKind::Memory => OperandKind::Memory,
+            OpKind::MemoryESRDI | OpKind::MemorySegRDI => OperandKind::Behind(Register(Name::RDI)),
+            _ => self.0.try_immediate(number).map_or(OperandKind::Other, OperandKind::Number),
         }
     }
 

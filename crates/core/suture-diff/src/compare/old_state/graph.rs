@@ -118,11 +118,8 @@ impl<'d> Graph<'d> {
             let mut seen = BTreeSet::new();
             (0..count).map_while(case).filter(|site| seen.insert(*site)).collect()
         };
-        jump_tables(&self.code, position)
-            .into_iter()
-            .map(read)
-            .find(|cases| !cases.is_empty())
-            .unwrap_or_default()
+        let mut all = jump_tables(&self.code, position).into_iter().map(read);
+        all.find(|cases| !cases.is_empty()).unwrap_or_default()
     }
 
     pub(super) fn calls_of(&self, function: EntityId) -> Vec<Site> {

@@ -198,10 +198,8 @@ fn fixed_address(side: &Side<'_, '_>, value: u64) -> Option<u64> {
 
 /// The address in the branch or memory operand of an instruction.
 pub(super) fn operand_address(side: &Side<'_, '_>, instruction: &Instruction) -> Option<u64> {
-    let offset = instruction.offset();
-    instruction
-        .target()
-        .or_else(|| if instruction.is_relative() { Some(offset) } else { fixed_address(side, offset) })
+    let named = instruction.target().or_else(|| instruction.is_relative().then(|| instruction.offset()));
+    named.or_else(|| fixed_address(side, instruction.offset()))
 }
 
 /// The address that an instruction of a position-dependent program has as its immediate.

@@ -12,7 +12,7 @@ use super::graph::{Graph, Site};
 use super::index::{Target, immediate_address, operand_address, target};
 use super::values::{Call, Source, Store, THREAD, Value, Values};
 
-use crate::arch::{Flow, Instruction, Op, Operand, Register};
+use crate::arch::{Flow, Instruction, Op, OperandKind, Register};
 use crate::referent;
 use crate::side::Side;
 
@@ -298,7 +298,7 @@ impl Tracer<'_, '_, '_> {
             if let Some(own) = instruction.register(operand) {
                 registers[own.number()] = value;
                 registers[Register::OTHER] = EMPTY;
-            } else if let Operand::Behind(own) = instruction.operand(operand) {
+            } else if let OperandKind::Behind(own) = instruction.operand(operand) {
                 self.stores.insert(site, (registers[own.number()], 0, value));
             } else if let Some(slot) = self.graph.slot(site) {
                 let all = self.union(self.slots.get(&slot).copied().unwrap_or(EMPTY), value);
@@ -313,7 +313,7 @@ impl Tracer<'_, '_, '_> {
     fn read(&mut self, site: Site, operand: u32, registers: &Registers) -> Set {
         let instruction = &self.graph.code[site];
         let kind = instruction.operand(operand);
-        if let Operand::Register(own) = kind
+        if let OperandKind::Register(own) = kind
             && own != Register::STACK
         {
             return registers[own.number()];
@@ -325,9 +325,9 @@ impl Tracer<'_, '_, '_> {
             return known.value;
         }
         let sources = match kind {
-            Operand::Register(_) => vec![Source::Frame(self.graph.depths()[site])],
-            Operand::Memory if instruction.op() == Op::Address => self.sum(site, registers),
-            Operand::Memory => self.load(site, registers),
+            OperandKind::Register(_) => vec![Source::Frame(self.graph.depths()[site])],
+            OperandKind::Memory if instruction.op() == Op::Address => self.sum(site, registers),
+            OperandKind::Memory => self.load(site, registers),
             _ => Vec::from_iter(match immediate_address(self.side, instruction) {
                 Some(address) => self.pointer(address),
                 // The same number is extended with or without its sign, depending on the instruction.
@@ -380,7 +380,6 @@ impl Tracer<'_, '_, '_> {
             }
         }
         let (base, offset) = self.address(instruction, registers);
-
         let mut sources: Value =
             self.sets[base as usize].iter().filter_map(|own| own.content(offset)).collect();
         // An entry of a static table also depends on the result that selects it.
