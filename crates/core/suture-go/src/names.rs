@@ -119,6 +119,11 @@ pub(crate) fn is_runtime(name: &str) -> bool {
     name.starts_with("runtime.") || name.starts_with("internal/runtime/")
 }
 
+/// Whether the rewriter has generated a function to find or to register the new fields of an object.
+pub(crate) fn keeps_new_fields(name: &str) -> bool {
+    name.contains(").suture_") || name.contains(".sutureMade_")
+}
+
 /// Whether a function is a method of `sync.Map`.
 pub(crate) fn is_shared_map(name: &str) -> bool {
     ["sync.(*Map).", "internal/sync.(*HashTrieMap["].iter().any(|start| name.starts_with(start))

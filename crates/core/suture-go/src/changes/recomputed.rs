@@ -261,8 +261,8 @@ fn further_writer(
         let body = analysis.body(id);
         let older =
             |at: usize| PASSED.map(|own| body.steps[at].reads.contains(&own) && lasts(caller, (at, own)));
-        let chosen =
-            body.all(Action::Call).filter(|at| is_chosen(*at) && !names::is_standard(body.callee(*at)));
+        let is_own = |name: &str| !names::is_standard(name) && !names::keeps_new_fields(name);
+        let chosen = body.all(Action::Call).filter(|at| is_chosen(*at) && is_own(body.callee(*at)));
         chosen
             .filter_map(|at| Some((body.target(at).filter(|id| analysis.is_function(*id))?, older(at))))
             .collect()

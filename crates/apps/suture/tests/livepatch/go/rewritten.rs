@@ -62,6 +62,7 @@ fn new_state(version: &str) {
             .to_string()
             .contains("main.peer.limit lies outside its object, and begins as len(o.name)")
     );
+    assert!(!built.json["notes"].to_string().contains("whose stores were not compared"), "{built:?}");
     let mut target = pair.start();
     assert_eq!(target.ask("old"), "<old 0 1 0 7");
     done(&pair, &["apply"], &target);
