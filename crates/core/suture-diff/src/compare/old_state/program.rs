@@ -59,6 +59,7 @@ pub(super) struct Program<'a, 'd> {
     index: OnceCell<Index<'d>>,
     waiting: [OnceCell<BTreeSet<EntityId>>; 2],
     returns: Memo<Target<'d>, bool>,
+    signatures: Memo<EntityId, Option<Rc<Signature>>>,
     graphs: Memo<EntityId, Rc<Graph<'d>>>,
     loops: Memo<EntityId, Rc<[BTreeSet<Site>]>>,
     values: Memo<EntityId, Rc<Values>>,
@@ -75,6 +76,7 @@ impl<'a, 'd> Program<'a, 'd> {
             index,
             waiting,
             returns: Memo::new(),
+            signatures: Memo::new(),
             graphs: Memo::new(),
             loops: Memo::new(),
             values: Memo::new(),
@@ -139,11 +141,8 @@ impl<'a, 'd> Program<'a, 'd> {
     }
 
     pub(super) fn local_callee(&self, function: EntityId, site: Site) -> Option<EntityId> {
-        if let Some(Some(Target::Local(id))) = self.graph(function).calls.get(&site) {
-            Some(*id)
-        } else {
-            None
-        }
+        let Target::Local(id) = (*self.graph(function).calls.get(&site)?)? else { return None };
+        Some(id)
     }
 
     /// The targets of the direct calls of a function, one for each call.
@@ -215,8 +214,9 @@ impl<'a, 'd> Program<'a, 'd> {
         self.side.build.slots().values().any(is_it)
     }
 
-    pub(super) fn signature(&self, function: EntityId) -> Option<Signature> {
-        self.debug?.signature_at(self.side.entity(function).address).ok()?
+    pub(super) fn signature(&self, function: EntityId) -> Option<Rc<Signature>> {
+        let address = self.side.entity(function).address;
+        self.signatures.get(function, || self.debug?.signature_at(address).ok()?.map(Rc::new))
     }
 
     pub(super) fn is_rust(&self, id: EntityId) -> bool {
