@@ -130,3 +130,12 @@ fn an_empty_cache_hides_no_other_holder() {
     assert_eq!(target.ask("-"), "9");
     assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
 }
+
+#[test]
+fn a_guard_that_the_program_resets_shows_nothing() {
+    let pair = Pair::build("c/on_demand.c", "gcc -O2 -DONCE -DRESET");
+    pair.diff();
+    let mut target = pair.start();
+    assert_eq!(["l", "r"].map(|line| target.ask(line)), ["9", "9"]);
+    assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
+}

@@ -125,7 +125,7 @@ fn shown(old: &Analysis<'_, '_>, keepers: &[Keeper]) -> Option<Vec<Id>> {
         .then(|| keepers.iter().map(|own| own.id()).collect())
 }
 
-/// The variables of type `sync.Once`, if a function runs only under those.
+/// The variables of type `sync.Once`, if a function runs only under those, and no code resets them.
 fn guards(old: &Analysis<'_, '_>, function: Id) -> Option<Vec<Id>> {
     let (runs, mut all) = (old.runs(function), Vec::new());
     runs.only_once()?;
@@ -139,7 +139,8 @@ fn guards(old: &Analysis<'_, '_>, function: Id) -> Option<Vec<Id>> {
             all.push(body.target(origin?).filter(|id| old.type_of(*id) == "sync.Once")?);
         }
     }
-    Some(all)
+    let is_reset = |(user, at)| old.body(user).is(at, Action::Store);
+    (!all.iter().flat_map(|id| old.sites(*id)).any(is_reset)).then_some(all)
 }
 
 /// The removed functions that removed code has stored as values or in interfaces. A process can't count those.

@@ -65,3 +65,14 @@ func rights(user int) int { return len(denied) + compute(user) }";
     target.ask("-");
     assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
 }
+
+#[test]
+fn a_guard_that_the_program_resets_shows_nothing() {
+    let reset = "var first int
+func get() int { once.Do(func() { kept = compute(0) }); return kept }
+func rights(int) int { if first == 0 { first = get(); once = sync.Once{} }; return first }";
+    let pair = built(&format!("var once sync.Once\nvar kept int\n{reset}"));
+    let mut target = start(&pair);
+    assert_eq!(target.ask("l"), "9");
+    assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
+}

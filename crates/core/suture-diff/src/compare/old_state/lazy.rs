@@ -27,6 +27,7 @@ pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Regi
                 && (names::is_guard(program.side.entity(id).name)
                     || index.writers(id).any(|writer| writer == function || index.refers(function, writer)))
     };
+    let is_thread_local = |one: &Instruction| one.is_thread_local() && one.offset() as i64 <= 0;
     if !index.used_by(function).any(may_be_guard) && !graph.code.iter().any(is_thread_local) {
         return Vec::new();
     }
@@ -54,15 +55,14 @@ pub(super) fn regions(program: &Program<'_, '_>, function: EntityId) -> Vec<Regi
             _ => continue,
         };
         let edge = (*branch, if is_jump_when_unset { *jumps } else { *falls });
-        let is_set_here = values.stores.iter().any(|store| store.places().any(|place| place == guard));
+        let writes = |store: &Store| store.places().any(|place| place == guard);
         let calls_writer = || index.writers(guard.0).any(|writer| index.refers(function, writer));
-        if !is_static && !is_set_here && !calls_writer() {
+        if !is_static && !values.stores.iter().any(writes) && !calls_writer() {
             continue;
         }
         let otherwise = graph.reach(graph.entry, &|from, to| from != edge.0 || to != edge.1);
         let sites: BTreeSet<_> =
             (0..graph.code.len()).filter(|site| reachable[*site] && !otherwise[*site]).collect();
-        let writes = |store: &Store| store.places().any(|place| place == guard);
         let sets = |store: &Store| writes(store) && !store.value.contains(&Source::Content(guard));
         // Rust tests the poison flag of a mutex like a guard, and sets it only during a panic.
         let is_optional = |store: &Store| {
@@ -101,6 +101,10 @@ pub(super) fn may_be_reset(program: &Program<'_, '_>, guard: Place) -> bool {
     users.iter().any(|user| program.values(*user).stores.iter().any(|store| resets(store, guard, initial)))
 }
 
+pub(super) fn stays_set(program: &Program<'_, '_>, guard: EntityId) -> bool {
+    program.index().users(guard).count() <= USERS_MAX && !may_be_reset(program, (guard, 0))
+}
+
 fn resets(store: &Store, guard: Place, initial: u8) -> bool {
     let initial = if initial == u8::MAX { u64::from(u32::MAX) } else { u64::from(initial) };
     store.places().any(|place| place == guard) && store.value == [Source::Number(initial)]
@@ -118,8 +122,4 @@ pub(super) fn compared(tested: &[Source]) -> Option<(Place, u64)> {
 fn initial_byte(program: &Program<'_, '_>, (id, offset): Place) -> u8 {
     let bytes = if id == THREAD { None } else { program.side.bytes(id) };
     bytes.and_then(|bytes| bytes.get(offset as usize)).copied().unwrap_or(0)
-}
-
-fn is_thread_local(instruction: &Instruction) -> bool {
-    instruction.is_thread_local() && instruction.offset() as i64 <= 0
 }

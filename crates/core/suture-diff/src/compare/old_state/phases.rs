@@ -295,7 +295,7 @@ impl<'a, 'd> Phases<'a, 'd> {
         self.regions(function).iter().find(|region| self.guards(region, site, Paths::All)).cloned()
     }
 
-    /// Notes the guards of a function that runs only at a first use. False if a way to it has no known guard.
+    /// Notes the guards of a function that runs only at a first use. False if a way to it has no guard that stays set.
     pub(super) fn watch_guards(&self, function: EntityId) -> bool {
         let (program, mut trail, mut are_known) = (self.program, self.trail.borrow_mut(), true);
         reach([function], usize::MAX, |callee| {
@@ -310,7 +310,7 @@ impl<'a, 'd> Phases<'a, 'd> {
             });
             calls.into_iter().map(|(user, _)| user)
         });
-        are_known && !trail.holders.is_empty()
+        are_known && !trail.holders.is_empty() && trail.holders.iter().all(|id| lazy::stays_set(program, *id))
     }
 
     /// The phase of an instruction of `async fn main`, or of a future that it awaits.

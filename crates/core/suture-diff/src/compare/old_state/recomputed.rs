@@ -248,7 +248,6 @@ fn replaced(
             let behind = |mut search: Search<'_, '_>| {
                 search.behind(old.function, store.at, (&store.detail.base, offset), Product::Object, 0)
             };
-
             // Such as a formatted answer, which a callee has made in the frame.
             let is_handed_back = || {
                 old.program.is_rust(old.function)
