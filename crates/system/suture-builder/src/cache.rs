@@ -8,13 +8,15 @@ use std::time::Duration;
 
 use crate::tree;
 
+/// How long builds, downloads and findings stay without being used.
+pub const UNUSED_MAX: Duration = Duration::from_hours(90 * 24);
 /// A build may still be using a younger entry.
 const IN_USE: Duration = Duration::from_hours(24);
 
 /// Removes the entries of a cache that haven't been used for `unused_max`. It then removes the least recently used
 /// ones, until the cache takes no more room than its file system has left.
 ///
-/// An entry is a directory `NAME`, with any `NAME.apt`. Its age is that of `NAME.lock`, or else its own.
+/// An entry is a file or a directory `NAME`, with any `NAME.apt`. Its age is that of `NAME.lock`, or else its own.
 pub fn prune(cache: &Path, unused_max: Duration) {
     let Ok(space) = nix::sys::statvfs::statvfs(cache) else { return };
     let [all, free] = [space.blocks(), space.blocks_available()].map(|blocks| blocks * space.fragment_size());
@@ -24,11 +26,14 @@ pub fn prune(cache: &Path, unused_max: Duration) {
 
 fn shrink(cache: &Path, unused_max: Duration, free: Option<u64>) {
     let mut entries = BTreeMap::<_, Vec<PathBuf>>::new();
-    for entry in cache.read_dir().into_iter().flatten().flatten().filter(|entry| entry.path().is_dir()) {
+    let is_entry = |entry: &fs::DirEntry| entry.path().extension().is_none_or(|end| end != "lock");
+    for entry in cache.read_dir().into_iter().flatten().flatten().filter(is_entry) {
         let lock =
             cache.join(format!("{}.lock", entry.file_name().to_string_lossy().trim_end_matches(".apt")));
-        let used = fs::metadata(&lock).or_else(|_| entry.metadata()).and_then(|found| found.modified());
-        entries.entry((used.ok(), lock)).or_default().push(entry.path());
+        let used = fs::metadata(&lock).or_else(|_| entry.metadata()).ok().and_then(|found| {
+            found.modified().ok().max(found.accessed().ok().filter(|_| entry.path().is_file()))
+        });
+        entries.entry((used, lock)).or_default().push(entry.path());
     }
     let size = |paths: &Vec<PathBuf>| -> u64 {
         let files = paths.iter().filter(|_| free.is_some()).flat_map(walkdir::WalkDir::new).flatten();
@@ -46,7 +51,8 @@ fn shrink(cache: &Path, unused_max: Duration, free: Option<u64>) {
             for path in paths {
                 // Half of an entry must not be taken for a whole one. The next call removes what is left.
                 let doomed = path.with_extension("removed");
-                let _ = fs::rename(&path, &doomed).and_then(|()| tree::remove(&doomed));
+                let _ = fs::rename(&path, &doomed)
+                    .and_then(|()| fs::remove_file(&doomed).or_else(|_| tree::remove(&doomed)));
             }
         }
     }
@@ -57,6 +63,18 @@ mod tests {
     use std::time::SystemTime;
 
     use super::*;
+
+    #[test]
+    fn a_file_stays_while_it_is_read() {
+        let (cache, long_ago) = (tempfile::tempdir().unwrap(), SystemTime::now() - 2 * UNUSED_MAX);
+        for (name, read) in [("a.deb", long_ago), ("b.deb", SystemTime::now()), ("c.lock", long_ago)] {
+            let times = fs::FileTimes::new().set_modified(long_ago).set_accessed(read);
+            File::create(cache.path().join(name)).unwrap().set_times(times).unwrap();
+        }
+        prune(cache.path(), UNUSED_MAX);
+        let left = cache.path().read_dir().unwrap().flatten().map(|entry| entry.file_name());
+        assert_eq!(left.collect::<std::collections::BTreeSet<_>>(), ["b.deb".into(), "c.lock".into()].into());
+    }
 
     #[test]
     fn the_oldest_entries_go_unless_they_are_in_use() {

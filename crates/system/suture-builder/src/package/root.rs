@@ -14,9 +14,6 @@ use crate::interrupt::{Watch, wait};
 use crate::sandbox::{self, Mount, Sandbox, files};
 use crate::tree;
 
-/// A builder takes the roots of all running packages several times a day.
-const UNUSED_MAX: Duration = Duration::from_hours(90 * 24);
-
 /// A build root. Other commands that want it wait until this is dropped.
 #[derive(Debug)]
 pub(super) struct Root {
@@ -40,7 +37,7 @@ impl Root {
         };
         let lock = taken()
             .map_err(BuildError::doing(format!("taking a root directory in `{}`", roots.display())))?;
-        crate::cache::prune(&roots, UNUSED_MAX);
+        crate::cache::prune(&roots, crate::cache::UNUSED_MAX);
         let root = Self { directory: roots.join(name), build_path: PathBuf::new(), _lock: lock };
         if !root.is_intact() {
             root.remove().map_err(BuildError::doing("removing a damaged root directory"))?;

@@ -212,6 +212,7 @@ pub(super) fn download(
     let file = file.map_err(|said| PackageError::NotInstalled { package: wanted, said })?;
     if let Some((kept, name)) = origins.cache.map(|cache| cache.join(KEPT)).zip(file.file_name()) {
         let copy = |to: &mut fs::File| io::copy(&mut fs::File::open(&file)?, to).map(drop);
+        crate::cache::prune(&kept, crate::cache::UNUSED_MAX);
         // Without the copy, it is downloaded again.
         let _ = fs::create_dir_all(&kept).and_then(|()| suture_os::files::replace(&kept.join(name), copy));
     }
