@@ -8,6 +8,7 @@ use suture_advisory::incoming::{FixLink, Review, mentions, words};
 use suture_advisory::recipe::{Commit, is_inner_path};
 
 use suture_classes::is_stamp_or_document;
+use suture_classes::jar::Jar;
 
 use super::git::{Git, History};
 use suture_builder::PortError;
@@ -72,6 +73,25 @@ impl Repositories {
             self.commits.insert(commit.hash.clone(), fetched);
         }
         Ok(self.commits[&commit.hash].clone())
+    }
+
+    /// The changes that Java's test `files` have had since their commits in a repository, up to a release.
+    pub(super) fn later_tests(
+        &mut self,
+        repository: &str,
+        release: &str,
+        files: &[TestFile],
+    ) -> Option<Vec<TestFile>> {
+        let (hash, _) = self.history(repository, &repository, release).ok()?.last()?.clone();
+        let git = self.stores.get(repository)?;
+        download(git, repository, &hash).ok()?;
+        let archive = test_directories(git, &hash, files.iter().map(|file| &file.path))?;
+        let all = Jar::open(&*archive, archive.len() as u64).ok()?;
+        let later = |file: &TestFile| {
+            let sides = [file.sides[1].clone(), Some(all.read(file.path.to_str()?).ok()?.into())];
+            Some(TestFile { path: file.path.clone(), sides, archive: Some(Rc::clone(&archive)) })
+        };
+        Some(files.iter().filter_map(later).collect())
     }
 
     /// The changes of these links to the `fixed` release, without tests and documents, whether or not they can be ported.
@@ -197,17 +217,15 @@ impl Repositories {
     }
 }
 
+/// Downloads a commit and its parents.
+fn download(git: &Git, repository: &str, hash: &str) -> Result<(), String> {
+    let name = format!("{hash}:refs/fixes/{hash}");
+    git.run(&["fetch", "--quiet", "--no-tags", "--no-auto-gc", "--depth=2", "--", repository, &name])
+        .map(drop)
+}
+
 fn fetch(git: &Git, Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
-    git.run(&[
-        "fetch",
-        "--quiet",
-        "--no-tags",
-        "--no-auto-gc",
-        "--depth=2",
-        "--",
-        repository,
-        &format!("{hash}:refs/fixes/{hash}"),
-    ])?;
+    download(git, repository, hash)?;
     let listed = git.text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
     let (mut changes, mut bytes) = (Changes::new(), 0);
     let mut read = |blob: &str| {
@@ -229,16 +247,19 @@ fn fetch(git: &Git, Commit { repository, hash, .. }: &Commit) -> Result<Fetched,
             changes.insert(path.into(), [old?, new?]);
         }
     }
-    let tests: BTreeSet<_> = changes.keys().filter_map(|file| java_tests(file)?.to_str()).collect();
+    Ok(Fetched { test_directories: test_directories(git, hash, changes.keys()), changes })
+}
+
+/// A zip archive of the directories of Java tests that have these files. Without it, only tests that need no helper compile.
+fn test_directories<'f>(git: &Git, hash: &str, files: impl Iterator<Item = &'f PathBuf>) -> Option<Rc<[u8]>> {
+    let tests: BTreeSet<_> = files.filter_map(|file| java_tests(file)?.to_str()).collect();
     let archive = git.path().join("tests.zip");
     let output = format!("--output={}", archive.display());
     let arguments = ["--literal-pathspecs", "archive", "--format=zip", "-1", &output, hash, "--"];
-    // Without the archive, only tests that need no helper compile.
     let is_archived = !tests.is_empty()
         && git.run(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok()
         && archive.metadata().is_ok_and(|file| file.len() <= BYTES_MAX);
-    let test_directories = is_archived.then(|| std::fs::read(archive).ok()).flatten().map(Into::into);
-    Ok(Fetched { changes, test_directories })
+    is_archived.then(|| std::fs::read(archive).ok()).flatten().map(Into::into)
 }
 
 /// The changes of these files of a component, which may lie in any directory of its repository.

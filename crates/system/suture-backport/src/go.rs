@@ -29,7 +29,7 @@ use self::candidate::{Candidate, Choice, Compared, FEW_DECLARATIONS, Method};
 use self::merge::Merger;
 use self::reference::Reference;
 use self::testing::Suites;
-use self::trees::Trees;
+use self::trees::{Edited, Trees};
 use crate::blame::{Complaint, Match, Place, failures};
 use crate::commits::Repositories;
 use crate::judge::{Doubt, Role, Source, Test};
@@ -116,9 +116,16 @@ impl<'a> GoFixes<'a> {
             }
             let Choice { candidates, reference, tests, lacks_source } =
                 Choice::of(&mut trees, &mut compared, advised, fixes, &mut git);
+            let is_idle = |reference: &Reference| {
+                candidates
+                    .iter()
+                    .flatten()
+                    .next()
+                    .is_some_and(|best| best.is_absent_from(order.running, reference))
+            };
             let tests = reference
                 .iter()
-                .filter(|_| !fix.is_probed)
+                .filter(|reference| !fix.is_probed && !is_idle(reference))
                 .flat_map(|reference| suites.find(&mut trees, reference, fix, &tests))
                 .flatten()
                 .collect();
@@ -201,7 +208,7 @@ impl<'a> GoFixes<'a> {
     }
 
     /// The diff that gives the running version this code. Another line of Go can't be built that way.
-    fn diff(&mut self, source: &Source) -> Result<Option<ModuleFix>, BuildError> {
+    fn diff(&mut self, source: &Source) -> Result<Option<(ModuleFix, Edited)>, BuildError> {
         let Self { trees, merger, candidates, fixes, compared, .. } = self;
         let (trial, fix) = match source {
             Source::Trial(trial) => return merger.fix(trees, &chosen(candidates, trial), None).map(Some),
@@ -257,7 +264,7 @@ impl Ports for GoFixes<'_> {
         trial: &BTreeSet<usize>,
         on_step: &mut dyn FnMut(&str),
     ) -> Result<Trial<(Pair, ModuleFix)>, BuildError> {
-        let mut fix = self.merger.fix(&mut self.trees, &chosen(&self.candidates, trial), None)?;
+        let (mut fix, _) = self.merger.fix(&mut self.trees, &chosen(&self.candidates, trial), None)?;
         if fix.diff.is_empty() {
             return Ok(Trial::Unchanged);
         }
@@ -319,16 +326,7 @@ impl Ports for GoFixes<'_> {
         let candidate = &self.candidates[change];
         let reference = match &mut self.fixes[fix].reference {
             Ok(_) if candidate.method == Method::Upgrade => return Ok(None),
-            // Each fix of Go is one commit, so nothing else matters if the program lacks all that this changes.
-            Ok(reference)
-                if reference.module == STANDARD
-                    && self
-                        .order
-                        .running
-                        .is_some_and(|program| candidate.is_absent_from(program, reference)) =>
-            {
-                return Ok(None);
-            }
+            Ok(reference) if candidate.is_absent_from(self.order.running, reference) => return Ok(None),
             Ok(reference) => reference,
             Err(why) => return Ok(Some(Doubt::unknown(why))),
         };
@@ -397,7 +395,7 @@ impl Ports for GoFixes<'_> {
         trial: &BTreeSet<usize>,
         on_step: &mut dyn FnMut(&str),
     ) -> Result<bool, BuildError> {
-        let fix = self.merger.fix(&mut self.trees, &chosen(&self.candidates, trial), None)?;
+        let (fix, _) = self.merger.fix(&mut self.trees, &chosen(&self.candidates, trial), None)?;
         Ok(!fix.diff.is_empty() && self.start(trial, &fix, on_step)?.is_ok())
     }
 
@@ -408,8 +406,8 @@ impl Ports for GoFixes<'_> {
         deadline: Instant,
     ) -> Result<Outcomes, BuildError> {
         match self.diff(source)?.zip(self.builds.as_mut()) {
-            Some((fix, builds)) => {
-                builds.test(&fix.diff, self.suites.package(&mut self.trees, tests)?, deadline)
+            Some(((fix, port), builds)) => {
+                builds.test(&fix.diff, self.suites.package(&mut self.trees, tests, &port)?, deadline)
             }
             None => Ok(tests
                 .iter()

@@ -92,6 +92,8 @@ impl Test {
 pub struct Judge {
     /// The findings about each accepted fix.
     pub findings: BTreeMap<usize, (Confirmation, Vec<UpstreamTest>)>,
+    /// The fixes whose own release has a regression, so that it is no way out either.
+    pub faulty: Set,
     /// The fixes whose unconfirmed ports the user takes, now that no other is left.
     taken: Set,
     /// The tests that have shown a regression. No other change may break them either.
@@ -179,8 +181,10 @@ impl Check<'_> {
         if !self.pass_probes(&probed)? {
             return Ok(false);
         }
-        let fixes = open.iter().map(|(fix, ..)| *fix).chain(probed.iter().map(|(fix, ..)| *fix));
-        let mut tests: BTreeSet<_> = fixes.flat_map(|fix| self.tests(fix, is_final)).collect();
+        let mut tests: BTreeSet<_> = probed.iter().flat_map(|(fix, ..)| self.tests(*fix, true)).collect();
+        // These could only be evidence, which a probe has given.
+        tests.retain(|test| test.role != Role::Superseded);
+        tests.extend(open.iter().flat_map(|(fix, ..)| self.tests(*fix, is_final)));
         tests.extend(self.judge.watched.clone());
         if self.refuse_regressions(Vec::from_iter(tests))? {
             return Ok(false);
@@ -266,8 +270,17 @@ impl Check<'_> {
         let mut broken = self.having(&Passed, failed, &Source::Trial(Set::new()))?;
         broken.dedup_by_key(|test| test.package.clone());
         for test in &broken {
-            let why = format!("upstream's test {} passes before the port and fails after it", test.title());
+            let mut why =
+                format!("upstream's test {} passes before the port and fails after it", test.title());
             let cause = self.cause(test)?;
+            for (fix, _) in self.ports.search().choices(self.trial).into_iter().filter(|own| own.1 == cause) {
+                let is_own = test.role == Role::Later && self.ports.tests(fix).contains(test);
+                if is_own && self.outcomes(std::slice::from_ref(test), &Source::Release(fix))? == [Failed] {
+                    self.judge.faulty.insert(fix);
+                    why += ", as it does in the fixed release";
+                    break;
+                }
+            }
             tracing::debug!(cause, why);
             self.ports.search().reject(cause, Obstacle::Test.because(why));
             self.judge.watched.insert(test.clone());

@@ -16,6 +16,8 @@ pub(crate) struct Backport {
     pub(crate) changes: Changes,
     /// They are not merged, because tests conflict much more often than the code does.
     pub(crate) tests: Vec<TestFile>,
+    /// Where its last commit is from.
+    pub(crate) repository: Option<String>,
 }
 
 /// A reference to these files of a change between releases.
@@ -35,6 +37,7 @@ pub(crate) struct Port<'a> {
     running: PathBuf,
     changes: Changes,
     tests: Vec<TestFile>,
+    repository: Option<String>,
     merge: Merge,
     /// Whether a commit of the fixed release counts although later ones have reworked its code. The release's form of it is then taken.
     pub(crate) takes_reworked: bool,
@@ -51,6 +54,7 @@ impl<'a> Port<'a> {
             upstream,
             changes: Changes::new(),
             tests: Vec::new(),
+            repository: None,
             merge,
             takes_reworked: false,
         })
@@ -72,6 +76,7 @@ impl<'a> Port<'a> {
                 (_, Some(commit)) => {
                     let fetched = git.fetch(commit)?;
                     self.tests.extend(fetched.tests(&[&self.running]));
+                    self.repository = Some(commit.repository.clone());
                     if take.files.is_empty() {
                         commits::located(fetched.changes, &[&self.running])?
                     } else {
@@ -125,6 +130,7 @@ impl<'a> Port<'a> {
                 Err(error) => outcome = outcome.or(Err(error)),
                 Ok(()) => {
                     self.tests.extend(tests);
+                    self.repository = Some(commit.repository.clone());
                     outcome = Ok(());
                 }
             }
@@ -197,6 +203,6 @@ impl<'a> Port<'a> {
 
     fn finish(mut self) -> Backport {
         self.changes.retain(|_, [old, new]| old != new);
-        Backport { changes: self.changes, tests: self.tests }
+        Backport { changes: self.changes, tests: self.tests, repository: self.repository }
     }
 }

@@ -62,9 +62,9 @@ pub struct Ported {
     pub review: Option<PortReview>,
     /// Whether it stays open for a reason that may pass, such as a failed download.
     pub may_be_transient: bool,
-    /// Whether the release that its advisory names lacks it.
+    /// Whether the release that its advisory names lacks it, or has a regression.
     #[serde(default)]
-    pub is_misplaced: bool,
+    pub doubts_release: bool,
     /// The old functions in which a goroutine may stay without lacking this fix.
     #[serde(default)]
     pub unrelated: BTreeSet<String>,

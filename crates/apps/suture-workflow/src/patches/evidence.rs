@@ -26,7 +26,7 @@ pub(super) struct Evidence<'t> {
     pub(super) is_ported: bool,
     /// Whether a single fix has been judged. Without sources or a compiler, none is.
     pub(super) has_verdicts: bool,
-    /// Whether an advisory names a release that lacks its fix.
+    /// Whether an advisory names a release that lacks its fix, or has a regression.
     pub(super) doubts_releases: bool,
     /// Whether a local JVM would keep results of the old code.
     pub(super) leaves_old_state: bool,

@@ -54,7 +54,7 @@ impl Maker<'_> {
         };
         evidence.has_verdicts =
             results.iter().any(|result| !result.may_be_transient || result.draft.is_some());
-        evidence.doubts_releases = results.iter().any(|result| result.is_misplaced);
+        evidence.doubts_releases = results.iter().any(|result| result.doubts_release);
         if let Some(built) = built {
             evidence.delta = Some(self.delta(&job, &built)?);
             evidence.raised = built.raised;

@@ -40,6 +40,7 @@ scenarios! {
     fix_go_checkout
     fix_go_dependency
     fix_go_histories
+    fix_go_least
     fix_go_links
     fix_go_module
     fix_rehearses
@@ -52,6 +53,7 @@ scenarios! {
     fix_go_tests
     fix_go_unconfirmed
     fix_jar_by_words
+    fix_jar_later_tests
     fix_jar_not_loaded
     fix_jar_of_archive
     fix_jar_one_by_one

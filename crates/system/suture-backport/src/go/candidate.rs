@@ -1,6 +1,7 @@
 //! A source change that may contain the whole fix of a vulnerability.
 
 mod choice;
+mod least;
 mod narrowing;
 mod sharing;
 mod standard;
@@ -100,7 +101,7 @@ impl Candidate {
             fix.announcement.iter().filter(|_| fix.commits.is_empty() && fix.functions.is_empty());
         let links: Vec<_> = announced.cloned().map(FixLink::Review).chain(fix.commits.clone()).collect();
         let upstream = &mut Module(trees, module);
-        let (Backport { changes, tests }, newest) = match (&fix.recipe, &fix.release) {
+        let (Backport { changes, tests, .. }, newest) = match (&fix.recipe, &fix.release) {
             (Some(recipe), _) => {
                 let releases = recipe.takes.iter().flat_map(|take| &take.releases);
                 let newest = releases.flat_map(|releases| number(module, &releases.to)).max();

@@ -19,6 +19,12 @@ pub(super) struct Key {
     pub(super) receiver: String,
 }
 
+impl Key {
+    pub(super) fn is_other_files(&self) -> bool {
+        self.name == OTHER_FILES
+    }
+}
+
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}{}", self.receiver, if self.receiver.is_empty() { "" } else { "." }, self.name)
@@ -39,22 +45,26 @@ pub(super) struct Item {
     pub(super) key: Key,
     pub(super) kind: Kind,
     digest: u64,
-    /// The fields of a struct that have no tag, with their digests. They matter only where they are used.
-    fields: Vec<(String, u64)>,
-    /// The identifiers in its code that follow no dot, and those that do.
+    /// The digest of what its users are compiled against, apart from its members.
+    signature: u64,
+    /// The fields of a struct, and the methods of an interface.
+    pub(super) members: Vec<Item>,
+    /// Whether it is a field without a tag. Those matter only where they are used.
+    pub(super) is_plain: bool,
+    /// The identifiers in its code that follow no dot, and those that do. Those of plain fields are left out.
     pub(super) names: BTreeSet<String>,
     pub(super) selectors: BTreeSet<String>,
     /// The path and the name of all that it may use of other packages.
     pub(super) imported: BTreeSet<(String, String)>,
-    /// The fields and variables to which it gives a value.
-    pub(super) assigned: BTreeSet<String>,
+    /// The fields and variables to which it gives a value, each with the digest of that expression.
+    pub(super) assigned: BTreeSet<(String, u64)>,
     /// The methods of the interfaces in it.
     pub(super) required: BTreeSet<String>,
 }
 
 impl Item {
     pub(super) fn words(&self) -> impl Iterator<Item = &String> {
-        self.names.iter().chain(&self.selectors)
+        self.members.iter().chain([self]).flat_map(|part| part.names.iter().chain(&part.selectors))
     }
 }
 
@@ -84,12 +94,22 @@ impl Package {
     /// Whether a declaration differs for code that has these `words`.
     pub(super) fn differs(&self, other: &Self, key: &Key, words: Option<&BTreeSet<String>>) -> bool {
         let form = |item: &Rc<Item>| {
-            let used = item.fields.iter().filter(|(name, _)| words.is_none_or(|words| words.contains(name)));
-            (item.digest, used.map(|(_, digest)| *digest).collect::<Vec<_>>())
+            let is_used =
+                |field: &&Item| field.is_plain && words.is_none_or(|all| all.contains(&field.key.name));
+            (item.digest, item.members.iter().filter(is_used).map(|field| field.digest).collect::<Vec<_>>())
         };
         let [ours, theirs] =
             [self, other].map(|side| side.get(key).iter().map(form).collect::<BTreeSet<_>>());
         ours != theirs
+    }
+
+    /// The names in a declaration whose users can't be compiled against both versions: its own, and those of members.
+    pub(super) fn incompatible<'p>(&'p self, other: &'p Self, key: &Key) -> BTreeSet<&'p String> {
+        let [ours, theirs] = [self, other].map(|side| {
+            let parts = side.get(key).iter().flat_map(|item| item.members.iter().chain([&**item]));
+            parts.map(|part| (&part.key.name, part.signature)).collect::<BTreeSet<_>>()
+        });
+        ours.symmetric_difference(&theirs).map(|(name, _)| *name).collect()
     }
 
     /// The declarations that the other version adds, removes or changes.
@@ -157,6 +177,26 @@ fn statements<'t, 'a>(tokens: &'t [&'a str]) -> impl Iterator<Item = &'t [&'a st
         depth == 0 && *token == ";"
     };
     tokens.split(is_end).filter(|statement| !statement.is_empty())
+}
+
+/// The expression with which some code begins.
+fn expression<'t, 'a>(tokens: &'t [&'a str]) -> &'t [&'a str] {
+    let mut depth = 0_isize;
+    let is_inside = |token: &&&str| {
+        depth += isize::from(["(", "[", "{"].contains(token)) - isize::from([")", "]", "}"].contains(token));
+        depth > 0 || depth == 0 && ![",", ";"].contains(token)
+    };
+    &tokens[..tokens.iter().take_while(is_inside).count()]
+}
+
+/// The parameters and results of a function.
+fn without_body<'t, 'a>(tokens: &'t [&'a str]) -> &'t [&'a str] {
+    let mut depth = 0_isize;
+    let start = tokens.iter().rposition(|token| {
+        depth += isize::from(*token == "}") - isize::from(*token == "{");
+        depth == 0
+    });
+    &tokens[..start.filter(|_| tokens.last() == Some(&"}")).unwrap_or(tokens.len())]
 }
 
 fn split_directives<'t, 'a>(tokens: &'t [&'a str]) -> (&'t [&'a str], &'t [&'a str]) {
@@ -229,8 +269,8 @@ impl<'a> File<'a> {
         let end = tokens.iter().position(|token| *token == ")").filter(|_| tokens[0] == "(");
         let (receiver, rest) = tokens.split_at(end.map_or(0, |end| end + 1));
         let (name, rest) = rest.split_first().unwrap_or((&"", &[]));
-        let mut item =
-            Item { kind: Kind::Function, ..self.item(name, directives, &[receiver, rest].concat()) };
+        let (signature, code) = (digest(without_body(rest)), [receiver, rest].concat());
+        let mut item = Item { kind: Kind::Function, signature, ..self.item(name, directives, &code) };
         let owner = receiver.iter().take_while(|token| **token != "[").filter(|token| is_word(token)).last();
         owner.copied().unwrap_or_default().clone_into(&mut item.key.receiver);
         item.names.extend((rest.last() != Some(&"}")).then(|| OTHER_FILES.to_owned()));
@@ -239,22 +279,35 @@ impl<'a> File<'a> {
 
     fn kind(&self, directives: &[&str], tokens: &[&str]) -> Item {
         let (name, rest) = tokens.split_first().unwrap_or((&"", &[]));
-        let mut item = Item { kind: Kind::Type, ..self.item(name, directives, rest) };
-        if let ["struct", "{", fields @ .., "}"] = rest {
-            let is_plain = |field: &&[&str]| {
-                matches!(field, [name, next, ..] if is_word(name) && ![".", ","].contains(next))
-                    && !field[field.len() - 1].starts_with(['`', '"'])
+        let (keyword @ ("struct" | "interface"), ["{", members @ .., "}"]) =
+            rest.split_first().map(|(first, rest)| (*first, rest)).unwrap_or_default()
+        else {
+            return Item { kind: Kind::Type, signature: digest(rest), ..self.item(name, directives, rest) };
+        };
+        let (mut all, mut rest) = (Vec::new(), vec![keyword, "{"]);
+        for member in statements(members) {
+            let is_tagged = member[member.len() - 1].starts_with(['`', '"']);
+            let code = &member[..member.len() - usize::from(is_tagged)];
+            let count = code.iter().skip(1).step_by(2).take_while(|token| **token == ",").count() + 1;
+            let (names, kind) = match code {
+                [name, next, ..] if is_word(name) && *next != "." => {
+                    code.split_at(code.len().min(2 * count - 1))
+                }
+                _ => (&code[code.len().saturating_sub(1)..], &[][..]),
             };
-            let (plain, others): (Vec<_>, Vec<_>) = statements(fields).partition(is_plain);
-            item.digest = digest((&self.constraints, others));
-            item.fields = plain.into_iter().map(|field| (field[0].to_owned(), digest(field))).collect();
+            let is_plain = keyword == "struct" && !is_tagged && !kind.is_empty();
+            for name in names.iter().step_by(2) {
+                let own = self.item(name, &[], kind);
+                all.push(Item { digest: digest((name, kind)), signature: digest(kind), is_plain, ..own });
+            }
+            rest.extend(member.iter().chain(&[";"]).filter(|_| !is_plain));
         }
-        item
+        Item { kind: Kind::Type, members: all, ..self.item(name, directives, &rest) }
     }
 
     fn item(&self, name: &str, directives: &[&str], tokens: &[&str]) -> Item {
-        let [mut names, mut selectors, mut assigned, mut required] = [(); 4].map(|()| BTreeSet::new());
-        let (mut imported, mut is_in_interface) = (BTreeSet::new(), false);
+        let [mut names, mut selectors, mut required] = [(); 3].map(|()| BTreeSet::new());
+        let (mut imported, mut assigned, mut is_in_interface) = (BTreeSet::new(), BTreeSet::new(), false);
         for (at, token) in tokens.iter().copied().enumerate() {
             is_in_interface = token == "interface" || is_in_interface && token != "}";
             if !is_word(token) {
@@ -268,7 +321,9 @@ impl<'a> File<'a> {
                 _ => drop(names.insert(token)),
             }
             match &tokens[at + 1..] {
-                [":" | "=", next, ..] if *next != "=" => drop(assigned.insert(token)),
+                [":" | "=", value @ ..] if value.first() != Some(&"=") => {
+                    assigned.insert((token.to_owned(), digest(expression(value))));
+                }
                 ["(", ..] if is_in_interface => drop(required.insert(token)),
                 _ => {}
             }
@@ -281,8 +336,8 @@ impl<'a> File<'a> {
         imported.extend(
             self.unqualified.iter().flat_map(|path| names.union(&selectors).map(move |name| (*path, *name))),
         );
-        let [names, selectors, assigned, required] =
-            [names, selectors, assigned, required].map(|all| all.into_iter().map(str::to_owned).collect());
+        let [names, selectors, required] =
+            [names, selectors, required].map(|all| all.into_iter().map(str::to_owned).collect());
         let imported = imported.into_iter().map(|(path, name)| (path.to_owned(), name.to_owned())).collect();
         let key = Key { name: name.to_owned(), ..Key::default() };
         Item { key, digest, names, selectors, imported, assigned, required, ..Item::default() }
@@ -313,6 +368,20 @@ mod tests {
         assert_eq!(changed([SAMPLE, &format!("//go:build debug\n{SAMPLE}")]), "c d T.f");
         assert_eq!(changed(["const (a = iota; b; z = 1)", "const (a = iota; n; b; z = 1)"]), "b n");
         assert_eq!(changed(["var a, b = f()", "var b, a = f()"]), "a b");
+    }
+
+    #[test]
+    fn only_signatures_and_members_concern_the_users_of_a_declaration() {
+        let text = "func f(a byte) { x }; type T struct { a, b byte; c byte `x`; p.E }; type I interface { M() }; type N byte";
+        let incompatible = |old: &str, new: &str| {
+            let sides = [text, &text.replace(old, new)];
+            let [old, new] = sides.map(|text| Package::new([("a.go".into(), parse(text))].into()));
+            let all = old.changed(&new).into_iter().flat_map(|key| old.incompatible(&new, &key));
+            all.cloned().collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!([incompatible("{ x }", "{ if y { x } }"), incompatible("`x`", "`y`")], [""; 2]);
+        assert_eq!(incompatible("byte", "uint"), "N a b c f");
+        assert_eq!([incompatible("p.E", "*F; d T"), incompatible("M()", "M(); O()")], ["E F d", "O"]);
     }
 
     #[test]

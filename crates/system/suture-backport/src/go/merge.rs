@@ -40,6 +40,10 @@ fn levels<'c>(candidates: &[&'c Candidate]) -> BTreeMap<&'c ModulePath, &'c Vers
     levels
 }
 
+fn contents(files: Files<'_>) -> Edited {
+    files.into_iter().map(|(path, (content, _))| (path, content)).collect()
+}
+
 impl Merger {
     pub(super) fn check(&mut self, candidates: &[&Candidate]) -> Result<(), BuildError> {
         hooked(candidates)?;
@@ -47,7 +51,7 @@ impl Merger {
     }
 
     pub(super) fn edited(&mut self, candidates: &[&Candidate]) -> Result<Edited, BuildError> {
-        Ok(self.files(candidates)?.into_iter().map(|(path, (content, _))| (path, content)).collect())
+        self.files(candidates).map(contents)
     }
 
     /// `without` has declarations that stay as some versions have them.
@@ -56,7 +60,7 @@ impl Merger {
         trees: &mut Trees<'_>,
         candidates: &[&Candidate],
         without: Option<(&Keys, &Versions)>,
-    ) -> Result<ModuleFix, BuildError> {
+    ) -> Result<(ModuleFix, Edited), BuildError> {
         let (mut fix, mut files) = (ModuleFix::default(), self.files(candidates)?);
         if let Some((keys, versions)) = without {
             revert(&mut files, trees, keys, versions)?;
@@ -97,7 +101,7 @@ impl Merger {
         for (module, version) in candidates.iter().flat_map(|candidate| &candidate.unlinked) {
             raise(&mut fix.unlinked, module, version);
         }
-        Ok(fix)
+        Ok((fix, contents(files)))
     }
 
     fn merge(&mut self, ours: &Content, file: &FileChange) -> Result<Option<Content>, BuildError> {

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::code::Key;
 use super::source::{declared, opaque_length, words};
 
 const KEYWORDS: [&str; 4] = ["func ", "type ", "var ", "const "];
@@ -73,6 +74,10 @@ impl Declaration<'_> {
     /// The type of a method, or nothing.
     pub(super) fn receiver(&self) -> &str {
         self.key.0.split('.').next().unwrap_or_default()
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = Key> {
+        self.names.iter().map(|name| Key { name: (*name).to_owned(), receiver: self.receiver().to_owned() })
     }
 
     pub(super) fn is_exported_method(&self) -> bool {

@@ -3,11 +3,14 @@
 //! A name reaches its declaration. A selector reaches the methods of that name in the same package, those of reached types,
 //! and all others if a reached interface has it. Startup code is reached if it uses a reached variable. So the result errs
 //! towards too many. It misses a function that other code has stored in a field or a variable, and calls by reflection.
+//!
+//! The [near](Extent::Near) code has only the methods of types that the reached code names, or finds in a field that it
+//! uses. It lacks the other types behind an interface, which a caller may pass in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::code::{Item, Key, Kind, Package};
+use super::code::{Item, Items, Key, Kind, Package};
 use super::outline::is_exported;
 use super::trees::ModulePath;
 
@@ -25,8 +28,18 @@ pub(super) trait Packages {
     fn load(&mut self, owner: &ModulePath) -> Rc<Package>;
 }
 
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Extent {
+    /// All that may run. A port that equals the fixed release there needs no test.
+    #[default]
+    Whole,
+    /// What runs whatever the callers pass in. No port may lack the fixing release's changes there.
+    Near,
+}
+
 #[derive(Default)]
 pub(super) struct Reach {
+    extent: Extent,
     pub(super) keys: Keys,
     /// The words in the reached code, apart from types.
     pub(super) words: BTreeSet<String>,
@@ -36,6 +49,8 @@ pub(super) struct Reach {
     selectors: BTreeMap<ModulePath, BTreeSet<String>>,
     /// The methods of its interfaces.
     required: BTreeSet<String>,
+    /// The plain fields of its structs that it doesn't use so far.
+    unused: Vec<(ModulePath, Item)>,
 }
 
 fn plain(name: &str) -> Key {
@@ -43,21 +58,45 @@ fn plain(name: &str) -> Key {
 }
 
 impl Reach {
-    pub(super) fn from(mut pending: Keys, packages: &mut dyn Packages) -> Self {
-        let (mut reach, mut resolved) = (Self::default(), BTreeMap::new());
-        while let Some((owner, keys)) = pending.pop_first() {
-            for (path, name) in reach.add(&owner, &packages.load(&owner), keys) {
-                if let Some(other) = resolved.entry(path).or_insert_with_key(|path| packages.resolve(path)) {
-                    pending.entry(other.clone()).or_default().insert(plain(&name));
-                }
+    pub(super) fn from(mut pending: Keys, extent: Extent, packages: &mut dyn Packages) -> Self {
+        let (mut reach, mut resolved) = (Self { extent, ..Self::default() }, BTreeMap::new());
+        loop {
+            let is_used =
+                |(_, field): &mut (_, Item)| extent == Extent::Whole || reach.words.contains(&field.key.name);
+            let mut found: Vec<_> =
+                reach.unused.extract_if(.., is_used).map(|(owner, field)| (owner, Rc::new(field))).collect();
+            for (owner, keys) in std::mem::take(&mut pending) {
+                found.extend(
+                    reach
+                        .add(&owner, &packages.load(&owner), &keys)
+                        .into_iter()
+                        .map(|item| (owner.clone(), item)),
+                );
             }
-            if pending.is_empty() {
+            if found.is_empty() {
                 let implied =
                     |owner: &ModulePath| (owner.clone(), reach.implied(owner, &packages.load(owner)));
                 pending = reach.keys.keys().map(implied).filter(|(_, keys)| !keys.is_empty()).collect();
+                if pending.is_empty() {
+                    return reach;
+                }
+            }
+            for (owner, item) in found {
+                let (package, names) =
+                    (packages.load(&owner), item.names.iter().filter(|name| !is_startup(name)));
+                pending
+                    .entry(owner)
+                    .or_default()
+                    .extend(names.map(|name| plain(name)).filter(|key| package.items.contains_key(key)));
+                for (path, name) in &item.imported {
+                    if let Some(other) =
+                        resolved.entry(path.clone()).or_insert_with(|| packages.resolve(path))
+                    {
+                        pending.entry(other.clone()).or_default().insert(plain(name));
+                    }
+                }
             }
         }
-        reach
     }
 
     /// Whether the code in a package uses a field or a variable with this name.
@@ -67,29 +106,22 @@ impl Reach {
             .is_some_and(|all| all.contains(name) || self.keys[owner].contains(&plain(name)))
     }
 
-    /// Follows names within a package, and returns those of other packages.
-    fn add(
-        &mut self,
-        owner: &ModulePath,
-        package: &Package,
-        mut pending: BTreeSet<Key>,
-    ) -> BTreeSet<(String, String)> {
-        let (known, mut imported) = (self.keys.entry(owner.clone()).or_default(), BTreeSet::new());
+    /// Returns the declarations that were not reached before.
+    fn add(&mut self, owner: &ModulePath, package: &Package, keys: &BTreeSet<Key>) -> Items {
+        let known = self.keys.entry(owner.clone()).or_default();
         let selectors = self.selectors.entry(owner.clone()).or_default();
-        while let Some(key) = pending.pop_first() {
-            let items = if known.insert(key.clone()) { package.get(&key) } else { &[] };
-            for item in items {
-                let names = item.names.iter().filter(|name| !is_startup(name)).map(|name| plain(name));
-                pending.extend(names.filter(|key| package.items.contains_key(key)));
-                imported.extend(item.imported.iter().cloned());
-                self.required.extend(item.required.iter().cloned());
-                if item.kind != Kind::Type {
-                    selectors.extend(item.selectors.iter().cloned());
-                    self.words.extend(item.words().cloned());
-                }
+        let new = keys.iter().filter(|key| known.insert((*key).clone()));
+        let items: Items = new.flat_map(|key| package.get(key)).cloned().collect();
+        for item in &items {
+            self.required.extend(item.required.iter().cloned());
+            let fields = item.members.iter().filter(|field| field.is_plain);
+            self.unused.extend(fields.map(|field| (owner.clone(), field.clone())));
+            if item.kind != Kind::Type {
+                selectors.extend(item.selectors.iter().cloned());
+                self.words.extend(item.words().cloned());
             }
         }
-        imported
+        items
     }
 
     /// The further methods and startup code of a reached package that the code so far reaches.
@@ -106,14 +138,14 @@ impl Reach {
                     && item.kind == Kind::Function
                     && names.any(|name| is_variable(plain(name)));
             }
-            let is_called = || {
-                self.words.contains(name)
-                    || !is_exported(receiver)
-                    || CALLED_BACK.split(' ').any(|start| name.starts_with(start))
-            };
-            selectors.contains(name)
-                || self.required.contains(name) && self.words.contains(name)
-                || is_exported(name) && known.contains(&plain(receiver)) && is_called()
+            let is_called = known.contains(&plain(receiver))
+                && (selectors.contains(name)
+                    || is_exported(name) && (self.words.contains(name) || is_called_back(name)));
+            is_called
+                || self.extent == Extent::Whole
+                    && (selectors.contains(name)
+                        || self.required.contains(name) && self.words.contains(name)
+                        || is_exported(name) && !is_exported(receiver) && known.contains(&plain(receiver)))
         };
         let unknown =
             package.items.iter().filter(|(key, _)| !known.contains(key)).flat_map(|(_, items)| items);
@@ -121,8 +153,12 @@ impl Reach {
     }
 }
 
+pub(super) fn is_called_back(method: &str) -> bool {
+    CALLED_BACK.split(' ').any(|start| method.starts_with(start))
+}
+
 /// No code can refer to these.
-fn is_startup(name: &str) -> bool {
+pub(super) fn is_startup(name: &str) -> bool {
     ["init", "_"].contains(&name)
 }
 
@@ -142,8 +178,12 @@ mod tests {
         }
     }
 
-    fn reached(mut texts: [&str; 2]) -> String {
-        let reach = Reach::from([(("a".into(), "".into()), [plain("F")].into())].into(), &mut texts);
+    fn reached(texts: [&str; 2]) -> String {
+        within(Extent::Whole, texts)
+    }
+
+    fn within(extent: Extent, mut texts: [&str; 2]) -> String {
+        let reach = Reach::from([(("a".into(), "".into()), [plain("F")].into())].into(), extent, &mut texts);
         reach.keys.values().flatten().map(ToString::to_string).collect::<Vec<_>>().join(" ")
     }
 
@@ -159,6 +199,14 @@ mod tests {
         let text = "func F() { copy(r{}, n) }; type r int; func (r) Next() {}; func (r) own() {}; var n, m int; func init() { n = 1 }";
         assert_eq!(reached([text, ""]), "F r.Next init n r");
         assert_eq!(reached([&text.replace("n = 1", "m = 1"), ""]), "F r.Next n r");
+    }
+
+    #[test]
+    fn near_code_has_the_methods_of_used_fields_only() {
+        let text = "func F(t T, i I) { i = &t.a; i.Go() }; type I interface { Go() }; type T struct { a A; b B }; \
+                    type A int; type B int; func (A) Go() {}; func (B) Go() {}";
+        assert_eq!(within(Extent::Near, [text, ""]), "A F A.Go I T");
+        assert_eq!(reached([text, ""]), "A B F A.Go B.Go I T");
     }
 
     #[test]

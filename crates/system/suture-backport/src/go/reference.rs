@@ -8,7 +8,7 @@ use suture_advisory::incoming::FixLocation;
 
 use super::code::{Item, Key, Kind, Package};
 use super::outline::is_exported;
-use super::reach::{Keys, Packages, Reach};
+use super::reach::{Extent, Keys, Packages, Reach};
 use super::trees::{Edited, ModulePath, Trees, Versions, import};
 use crate::judge::Doubt;
 use suture_builder::BuildError;
@@ -29,6 +29,8 @@ pub(super) struct Reference {
     /// What its commits or its recipe change.
     pub(super) hint: Names,
     /// The vulnerable functions, and what its commits change.
+    pub(super) given: Keys,
+    /// Those, and the code that sets what they read.
     pub(super) roots: Keys,
     /// All changes of the fixing release.
     changes: Keys,
@@ -81,7 +83,7 @@ fn is_named(fix: &FixLocation, (module, directory): &ModulePath, key: &Key) -> b
 }
 
 /// Each release has its own number.
-fn is_stamp(item: &Rc<Item>) -> bool {
+pub(super) fn is_stamp(item: &Rc<Item>) -> bool {
     item.kind == Kind::Value && item.words().next().is_none() && item.key.name.eq_ignore_ascii_case("version")
 }
 
@@ -92,6 +94,34 @@ pub(super) fn shown(keys: &Keys) -> Vec<String> {
         keys.iter().map(|key| format!("{}.{key}", name.unwrap_or_default())).collect()
     };
     keys.iter().flat_map(of_package).collect()
+}
+
+/// The code that sets a field or a variable which the reached changes begin to read, and the changed code that sets
+/// any which is read, such as a default. `sides` has each package before and after the fixing release.
+fn setters(reach: &Reach, changes: &Keys, sides: &BTreeMap<ModulePath, [Rc<Package>; 2]>) -> Keys {
+    let (reached, mut read) = (filtered(changes, |owner, key| has(&reach.keys, owner, key)), BTreeSet::new());
+    for (owner, key) in reached.iter().flat_map(|(owner, keys)| keys.iter().map(move |key| (owner, key))) {
+        let [old, new] = sides[owner].each_ref().map(|side| {
+            let is_global =
+                |name: &&String| !side.get(&Key { name: (*name).clone(), ..Key::default() }).is_empty();
+            let items = side.get(key).iter();
+            items
+                .flat_map(|item| item.names.iter().filter(is_global).chain(&item.selectors))
+                .collect::<BTreeSet<_>>()
+        });
+        read.extend(&new - &old);
+    }
+    let of_package = |owner: &ModulePath| {
+        let sets = |item: &&Rc<Item>| {
+            let is_changed = has(changes, owner, &item.key);
+            item.assigned
+                .iter()
+                .any(|(name, _)| read.contains(name) || is_changed && reach.reads(owner, name))
+        };
+        let items = sides[owner].iter().flat_map(|side| side.items.values().flatten());
+        (owner.clone(), items.filter(sets).map(|item| item.key.clone()).collect())
+    };
+    reached.keys().map(of_package).collect()
 }
 
 impl Reference {
@@ -120,6 +150,7 @@ impl Reference {
             fixed,
             hint: hint.clone(),
             roots: Keys::new(),
+            given: Keys::new(),
             changes: Keys::new(),
             own: Keys::new(),
             is_located: false,
@@ -161,7 +192,7 @@ impl Reference {
         let hinted =
             filtered(&changes, |owner, key| hint.get(owner).is_some_and(|names| names.contains(&key.name)));
         let named = filtered(&everything, |owner, key| is_named(fix, owner, key));
-        let reach = self.reach(trees, named.clone(), &self.fixed)?;
+        let reach = self.reach(trees, (named.clone(), Extent::Whole), &self.fixed)?;
         let reached = filtered(&changes, |owner, key| has(&reach.keys, owner, key));
 
         // An advisory names the changed functions, and their exported callers, which other fixes may change.
@@ -191,39 +222,23 @@ impl Reference {
             .collect()
         };
         let words = used(&own);
-        self.is_located =
-            is_known || own.values().flatten().filter(|key| !words.contains(&key.name)).count() == 1;
+        // Otherwise each of the advisory's packages must have one change, with its helpers.
+        let tops = filtered(&own, |_, key| !words.contains(&key.name));
+        let is_single = |(owner, keys): (&ModulePath, &BTreeSet<Key>)| {
+            keys.len() == 1 && (tops.len() == 1 || named.contains_key(owner))
+        };
+        self.is_located = is_known || !tops.is_empty() && tops.iter().all(is_single);
         self.own = filtered(&changes, |owner, key| {
             has(&own, owner, key)
                 || own.contains_key(owner) && words.contains(&key.name) && !is_shared(owner, key)
         });
 
-        // A fix that begins to read a field or a variable also depends on the code that sets it.
-        let mut read = BTreeSet::new();
-        for (owner, key) in reached.iter().flat_map(|(owner, keys)| keys.iter().map(move |key| (owner, key)))
-        {
-            let state = |side: &Rc<Package>| -> BTreeSet<String> {
-                let is_global =
-                    |name: &&String| !side.get(&Key { name: (*name).clone(), ..Key::default() }).is_empty();
-                side.get(key)
-                    .iter()
-                    .flat_map(|item| item.names.iter().filter(is_global).chain(&item.selectors))
-                    .cloned()
-                    .collect()
-            };
-            read.extend(&state(&sides[owner][1]) - &state(&sides[owner][0]));
-        }
-        // So does one whose release changes a default.
-        let sets = |owner: &ModulePath, key: &Key| {
-            let is_read =
-                |name: &String| read.contains(name) || has(&changes, owner, key) && reach.reads(owner, name);
-            reached.contains_key(owner)
-                && items(owner, key).iter().flat_map(|item| &item.assigned).any(is_read)
-        };
+        let is_given = |owner: &ModulePath, key: &Key| has(&named, owner, key) || has(&hinted, owner, key);
+        let setters = setters(&reach, &changes, &sides);
         // If the named functions lead to no change, the fix may be anywhere.
-        self.roots = filtered(&everything, |owner, key| {
-            reached.is_empty() || has(&named, owner, key) || has(&hinted, owner, key) || sets(owner, key)
-        });
+        self.given = filtered(&everything, |owner, key| reached.is_empty() || is_given(owner, key));
+        self.roots =
+            filtered(&everything, |owner, key| has(&self.given, owner, key) || has(&setters, owner, key));
         self.changes = changes;
         Ok(())
     }
@@ -232,7 +247,7 @@ impl Reference {
     pub(super) fn reach(
         &self,
         trees: &mut Trees<'_>,
-        roots: Keys,
+        (roots, extent): (Keys, Extent),
         version: &Version,
     ) -> Result<Reach, BuildError> {
         let mut versions = trees.required(&self.module, version)?.0;
@@ -243,7 +258,7 @@ impl Reference {
             trees.scope(&self.packages, &versions)
         })?;
         let mut release = Release { trees, versions, scope, error: None };
-        let mut reach = Reach::from(roots, &mut release);
+        let mut reach = Reach::from(roots, extent, &mut release);
         reach.is_partial = is_partial;
         // A fix may also remove a method.
         for owner in reach.keys.clone().into_keys() {
@@ -259,7 +274,7 @@ impl Reference {
 
     fn reach_of_roots(&mut self, trees: &mut Trees<'_>, version: &Version) -> Result<Rc<Reach>, BuildError> {
         if !self.reaches.contains_key(version) {
-            let mut reach = self.reach(trees, self.roots.clone(), version)?;
+            let mut reach = self.reach(trees, (self.roots.clone(), Extent::Whole), version)?;
             let running = number(&self.module, &trees.running(&self.module)?)?;
             if self.module == STANDARD && self.is_located && running.minor != self.fixed.minor {
                 reach.keys = self.around_own(trees, &reach.keys, version)?;
@@ -279,7 +294,7 @@ impl Reference {
         reached: &Keys,
         version: &Version,
     ) -> Result<Keys, BuildError> {
-        let below = self.reach(trees, self.own.clone(), version)?.keys;
+        let below = self.reach(trees, (self.own.clone(), Extent::Whole), version)?.keys;
         let above = self.above_own(trees, reached, version)?;
         Ok(filtered(reached, |owner, key| {
             above.contains(key) || has(&below, owner, key) || has(&self.changes, owner, key)

@@ -1,6 +1,7 @@
 //! Finds upstream's tests for a fix and the sources of their package, and takes a fix out of a source again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use suture_advisory::incoming::{FixLocation, Probe};
@@ -8,13 +9,14 @@ use suture_advisory::incoming::{FixLocation, Probe};
 use super::code::{self, Items, Key};
 use super::merge::declarations::with_imports;
 use super::outline::{Declaration, Outline, reached, select};
+use super::reach::{is_called_back, is_startup};
 use super::reference::Reference;
 use super::source::is_foreign;
-use super::trees::{ModulePath, Trees, Versions, import};
+use super::trees::{Edited, ModulePath, Trees, Versions, import};
 use crate::judge::{Role, Test};
 use suture_builder::BuildError;
 use suture_builder::changes::{TestFile, differing, read};
-use suture_builder::go::files::test_files;
+use suture_builder::go::files::{go_files, test_files};
 use suture_builder::go::modules::STANDARD;
 use suture_builder::go::suite::{Package, Suite, changed_tests};
 use suture_builder::go::versions::Target;
@@ -157,17 +159,20 @@ impl Suites {
                 .collect();
             added.retain(|_| fix.recipe.is_some());
             let (owner, package) = ((module.clone(), directory.to_owned()), import(module, directory));
-            let suite = self.number(Origin { owner: owner.clone(), tree: fixed.clone(), added });
+            // Go has many releases with a few fixes each. A test that has not changed since then needs no build of its own.
+            let is_shared = module == STANDARD && added.is_empty();
+            let of_fix = self.number(Origin { owner: owner.clone(), tree: fixed.clone(), added });
+            let of_newest = self.number(Origin { owner, tree: newest.clone(), added: Vec::new() });
             for (rank, (is_far, is_old, name)) in
                 first.into_iter().map(|test| (0, test)).chain(own.into_iter().map(|test| (1, test)))
             {
                 let role =
                     if later.iter().any(|(.., other)| *other == name) { Role::Superseded } else { Role::Fix };
+                let suite = if is_shared && role == Role::Fix { of_newest } else { of_fix };
                 all.insert((rank, is_far, is_old, Test { suite, package: package.clone(), name, role }));
             }
             later.retain(|(is_far, ..)| !is_far || fix.functions.is_empty());
-            let suite = self.number(Origin { owner, tree: newest.clone(), added: Vec::new() });
-            let test = |name| Test { suite, package: package.clone(), name, role: Role::Later };
+            let test = |name| Test { suite: of_newest, package: package.clone(), name, role: Role::Later };
             all.extend(later.into_iter().map(|(is_far, is_old, name)| (1, is_far, is_old, test(name))));
         }
         Ok(all.into_iter().map(|(.., test)| test).filter(|test| seen.insert(test.clone())).collect())
@@ -185,9 +190,15 @@ impl Suites {
         &self.all[test.suite].owner
     }
 
-    /// The package of these tests, which are of one suite.
-    pub(super) fn package(&self, trees: &mut Trees<'_>, tests: &[&Test]) -> Result<Package, BuildError> {
-        let Origin { owner: (module, directory), tree, added } = &self.all[tests[0].suite];
+    /// The package of these tests, which are of one suite. They will run on a `port`.
+    pub(super) fn package(
+        &self,
+        trees: &mut Trees<'_>,
+        tests: &[&Test],
+        port: &Edited,
+    ) -> Result<Package, BuildError> {
+        let Origin { owner: owner @ (module, directory), tree, added } = &self.all[tests[0].suite];
+        let ported = trees.edited(owner, port)?;
         let (running, mut suite) = (trees.tree(module, &Versions::new())?, Suite::default());
         let target = Target::new(&trees.recipe, module, trees.source, [&running, &running, tree])?;
         let mut add = |layer, path: &Path, old: Option<&str>, text: &str| {
@@ -203,6 +214,14 @@ impl Suites {
         {
             for path in listed(tree, directory) {
                 add(layer, &path, None, &String::from_utf8_lossy(&read(tree, &path).unwrap_or_default()));
+            }
+        }
+        // Another line of Go has too many of them, and few compile.
+        let words = ported.items.values().flatten().flat_map(|item| item.words()).collect();
+        for path in go_files(&tree.join(directory)).filter(|path| module != STANDARD && !is_foreign(path)) {
+            if let Some(text) = later_api(&fs::read_to_string(&path).unwrap_or_default(), &ported, &words) {
+                let name = format!("api-{}_test.go", path.file_stem().unwrap_or_default().to_string_lossy());
+                add(0, &directory.join(name), None, &text);
             }
         }
         for (layer, file) in (2..).zip(added) {
@@ -222,16 +241,29 @@ impl Suites {
     }
 }
 
+/// A file of a release with only the declarations that a port lacks. Upstream's tests may prepare their input with those.
+///
+/// A method that the port's own code or a library might call stays out, because it could stand in for a part of the fix.
+fn later_api(text: &str, port: &code::Package, words: &BTreeSet<&String>) -> Option<String> {
+    let is_later = |key: Key| {
+        let is_of_old_type = !port.get(&Key { name: key.receiver.clone(), ..Key::default() }).is_empty();
+        let is_implicit = is_startup(&key.name)
+            || is_of_old_type && (words.contains(&key.name) || is_called_back(&key.name));
+        port.get(&key).is_empty() && !is_implicit
+    };
+    let outline = Outline::of(text);
+    let has_body = |one: &Declaration<'_>| !one.is_function() || one.text.trim_end().ends_with('}');
+    let later = outline.declarations.iter().filter(|one| has_body(one) && one.keys().all(is_later));
+    let later: String = later.map(|one| one.text).collect();
+    (!later.is_empty()).then(|| [outline.preamble, &later].concat())
+}
+
 /// The new text of each file with the old version of these declarations. New declarations stay, so that tests still compile.
 pub(super) fn reverted(texts: &[[String; 2]], own: &BTreeSet<Key>) -> Vec<String> {
     let files: Vec<_> = texts.iter().map(|sides| sides.each_ref().map(|text| Outline::of(text))).collect();
     let pairs =
         files.iter().flat_map(|[old, new]| old.unlike(new).filter_map(|one| Some([one, new.get(one)?])));
-    let is_own = |one: &Declaration<'_>| {
-        one.names
-            .iter()
-            .any(|name| own.contains(&Key { name: (*name).to_owned(), receiver: one.receiver().to_owned() }))
-    };
+    let is_own = |one: &Declaration<'_>| one.keys().any(|key| own.contains(&key));
     let pairs = pairs.filter(|[old, new]| old.names == new.names && !old.head.starts_with("type "));
     let (mut pending, mut rest): (Vec<_>, Vec<_>) = pairs.partition(|[old, _]| is_own(old));
     let (mut keys, mut used) = (BTreeSet::new(), BTreeSet::new());
@@ -259,6 +291,18 @@ pub(super) fn reverted(texts: &[[String; 2]], own: &BTreeSet<Key>) -> Vec<String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tests_get_no_later_method_that_could_change_the_port() {
+        let port = code::Package::new(
+            [("a.go".into(), code::parse("type T int; func f(v any) { v.check() }"))].into(),
+        );
+        let words = port.items.values().flatten().flat_map(|item| item.words()).collect();
+        let later = "func (T) Sample() {}\ntype U int\nfunc (U) String() {}\n";
+        let rest =
+            "func f() {}\nfunc (T) check() {}\nfunc (T) UnmarshalJSON() {}\nfunc init() {}\nfunc fast()\n";
+        assert_eq!(later_api(&[later, rest].concat(), &port, &words).as_deref(), Some(later));
+    }
 
     #[test]
     fn a_fix_is_taken_out_with_what_it_needs_to_compile() {

@@ -96,8 +96,9 @@ impl Finder {
         fix.is_misplaced = matches!(port, Some(Err(BuildError::Port(PortError::Misplaced { .. }))));
         let mut results = Vec::new();
         if let Some(port) = port.map(tolerated).transpose()? {
-            fix.tests =
-                port.iter().flat_map(|port| &port.tests).flat_map(|file| self.add_suite(file)).collect();
+            if let Ok(port) = &port {
+                fix.tests = self.tests(port, location, sources)?;
+            }
             results.push(port.map(|port| port.changes));
             fix.picked = results[0].clone().unwrap_or_default();
         }
@@ -134,13 +135,28 @@ impl Finder {
         Ok((fix, results.into_iter().flatten().filter(|changes| !changes.is_empty()).collect()))
     }
 
-    fn add_suite(&mut self, file: &TestFile) -> Vec<Test> {
+    /// The tests of a port's commits, and those that their classes have gained up to the newest release of the line.
+    fn tests(
+        &mut self,
+        port: &Backport,
+        location: &FixLocation,
+        sources: &mut Sources,
+    ) -> Result<Vec<Test>, BuildError> {
+        let mut all: Vec<_> = port.tests.iter().flat_map(|file| self.add_suite(file, Role::Fix)).collect();
+        let Some(repository) = port.repository.as_ref().filter(|_| !all.is_empty() && !location.is_probed)
+        else {
+            return Ok(all);
+        };
+        let newest = tolerated(sources.newest(location.release.as_ref().unwrap_or(&location.version)))?.ok();
+        let files = newest.and_then(|newest| self.git.later_tests(repository, &newest, &port.tests));
+        all.extend(files.iter().flatten().flat_map(|file| self.add_suite(file, Role::Later)));
+        Ok(all)
+    }
+
+    fn add_suite(&mut self, file: &TestFile, role: Role) -> Vec<Test> {
         let ((package, names), suite) = (junit::changed_tests(file).unwrap_or_default(), self.suites.len());
         self.suites.push(file.clone());
-        names
-            .into_iter()
-            .map(|name| Test { suite, package: package.clone(), name, role: Role::Fix })
-            .collect()
+        names.into_iter().map(|name| Test { suite, package: package.clone(), name, role }).collect()
     }
 
     /// The port of the commits that an advisory links to, or that have its ids or its words.

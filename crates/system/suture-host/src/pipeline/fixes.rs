@@ -106,7 +106,7 @@ impl Trials<'_> {
             };
             let may_be_transient = matches!(status, FixStatus::Open(_))
                 && (had_transient_failure || self.fixes.lacks_source(fix));
-            let is_misplaced = self.fixes.is_misplaced(fix);
+            let doubts_release = self.fixes.is_misplaced(fix) || judge.faulty.contains(&fix);
             let classes =
                 if matches!(status, FixStatus::Open(_)) { self.fixes.classes(fix) } else { BTreeSet::new() };
             results.push(Ported {
@@ -115,7 +115,7 @@ impl Trials<'_> {
                 tests,
                 review,
                 may_be_transient,
-                is_misplaced,
+                doubts_release,
                 unrelated,
                 classes,
             });

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use suture_advisory::incoming::FixLocation;
 
+use super::super::reach::Keys;
 use super::super::reference::{Names, Reference};
 use super::super::trees::Trees;
 use super::standard::{self, Span};
@@ -126,6 +127,7 @@ impl Lister<'_, '_> {
         let parts = [whole, release].map(|port| self.part(port, Names::new(), PART_MAX));
         let smallest = parts.iter().flatten().flatten().last().or(release).or(whole);
         let own = smallest.and_then(|port| port.without(others, fix));
+        let smallest_port = whole.map_or(Ok(None), |whole| self.least(whole));
         let has_fix = release.is_some();
         let last = last.map(|last| last.filter(|_| has_fix));
         // Several releases of a module seldom go live, but only named functions show that the last one has the fix.
@@ -137,16 +139,32 @@ impl Lister<'_, '_> {
         if !fix.packages.is_empty() {
             all.push(Candidate::upgrade(self.trees, self.compared, module, &fix.version, &BTreeSet::new()));
         }
+        all.push(smallest_port);
         // The newest release is no more than a help, so it may be missing.
         all.extend((newest > fixed).then(|| self.repaired(newest).or(Ok(None))));
         all
     }
 
-    /// The part of a port that the vulnerable functions reach. Without their names, the fix's own declarations stand for them.
+    /// The part of a port that the vulnerable functions reach.
     fn part(&mut self, port: Option<&Candidate>, kept: Names, limit: usize) -> Found {
-        let reference @ Reference { own, roots, is_located, .. } = self.reference;
-        let roots = if self.fix.functions.is_empty() && *is_located { own } else { roots };
-        port.map_or(Ok(None), |port| port.part(self.trees, reference, (roots.clone(), kept), limit))
+        port.map_or(Ok(None), |port| {
+            port.part(self.trees, self.reference, (self.roots(&self.reference.roots), kept), limit)
+        })
+    }
+
+    /// Only a test can confirm this one, and that needs a located fix.
+    fn least(&mut self, whole: &Candidate) -> Found {
+        if self.reference.is_located {
+            whole.least(self.trees, self.reference, self.roots(&self.reference.given), PART_MAX)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Without the names of the vulnerable functions, the fix's own declarations stand for them.
+    fn roots(&self, named: &Keys) -> Keys {
+        let Reference { own, is_located, .. } = self.reference;
+        if self.fix.functions.is_empty() && *is_located { own } else { named }.clone()
     }
 
     /// That part as a later release has it.

@@ -6,7 +6,7 @@ use suture_advisory::incoming::FixLocation;
 
 use super::super::code::Key;
 use super::super::outline::{Declaration, connected};
-use super::super::reach::Keys;
+use super::super::reach::{Extent, Keys};
 use super::super::reference::{Names, Reference};
 use super::super::trees::{Edited, Trees};
 use super::super::{blame, source};
@@ -15,6 +15,7 @@ use super::standard::{changed, is_called, outlines, texts};
 use super::{Candidate, Compared, FileChange, Method};
 use suture_builder::BuildError;
 use suture_builder::go::files::is_go;
+use suture_builder::go::modules::STANDARD;
 
 impl Candidate {
     /// The names of the declarations that it changes.
@@ -50,7 +51,8 @@ impl Candidate {
                     .or_default()
                     .extend(package.items.keys().filter(|key| names.contains(&key.name)).cloned());
             }
-            let (reach, known) = (reference.reach(trees, roots.clone(), &self.version)?, count(&kept));
+            let (reach, known) =
+                (reference.reach(trees, (roots.clone(), Extent::Whole), &self.version)?, count(&kept));
             let differing = reference.differing(trees, &reach, &[&Edited::new()], &[&self.version])?;
             for (owner, keys) in differing.into_iter().filter(|(owner, _)| changes.contains_key(owner)) {
                 let texts = texts(self, &owner);
@@ -152,8 +154,10 @@ impl Candidate {
             && vulnerable.all(|(package, name)| !has_function(program, package, name))
     }
 
-    /// Whether it has all of a fix's own declarations, and changes only functions that this program lacks.
-    pub(in super::super) fn is_absent_from(&self, program: &[u8], reference: &Reference) -> bool {
+    /// Whether it has all declarations of a fix of Go, and changes only functions that this program lacks.
+    /// Each such fix is one commit, so nothing else matters then.
+    pub(in super::super) fn is_absent_from(&self, program: Option<&[u8]>, reference: &Reference) -> bool {
+        let Some(program) = program.filter(|_| reference.module == STANDARD) else { return false };
         let names = self.names();
         let has = |(owner, keys): (_, &BTreeSet<Key>)| {
             names.get(owner).is_some_and(|names| keys.iter().all(|key| names.contains(&key.name)))
