@@ -117,11 +117,7 @@ impl<'a> GoFixes<'a> {
             let Choice { candidates, reference, tests, lacks_source } =
                 Choice::of(&mut trees, &mut compared, advised, fixes, &mut git);
             let is_idle = |reference: &Reference| {
-                candidates
-                    .iter()
-                    .flatten()
-                    .next()
-                    .is_some_and(|best| best.is_absent_from(order.running, reference))
+                candidates.iter().flatten().any(|one| one.is_absent_from(order.running, reference))
             };
             let tests = reference
                 .iter()
@@ -171,6 +167,20 @@ impl<'a> GoFixes<'a> {
             parts: BTreeSet::new(),
             stage: if is_staged { Stage::Modules } else { Stage::Last },
         }
+    }
+
+    /// Gives a fix another candidate, which comes right after one that it has.
+    fn offer(&mut self, fix: usize, after: usize, candidate: Candidate) {
+        let number =
+            self.candidates.iter().position(|known| *known == candidate).unwrap_or(self.candidates.len());
+        tracing::debug!(number, %candidate);
+        if let Some(why) =
+            layout::obstacle(&candidate, &mut self.trees, self.order.running.unwrap_or_default())
+        {
+            self.search.reject(number, Obstacle::Comparison.because(why));
+        }
+        self.candidates.extend((number == self.candidates.len()).then_some(candidate));
+        self.search.offer(fix, after, number);
     }
 
     /// The build without a fix that has the modules of a trial.
@@ -341,7 +351,7 @@ impl Ports for GoFixes<'_> {
     }
 
     fn complete(&mut self, fix: usize, change: usize, trial: &BTreeSet<usize>) -> Result<(), BuildError> {
-        let Self { trees, merger, compared, candidates, search, .. } = self;
+        let Self { trees, merger, compared, candidates, .. } = self;
         let (candidate, Fix { reference, is_completed, .. }) = (&candidates[change], &mut self.fixes[fix]);
         let (Ok(reference), false, Method::Backport) = (reference, *is_completed, candidate.method) else {
             return Ok(());
@@ -352,13 +362,22 @@ impl Ports for GoFixes<'_> {
             reference.lacking(trees, &candidate.version, [alone.as_ref().unwrap_or(&together), &together])?;
         if (1..=FEW_DECLARATIONS).contains(&lacking.values().flatten().count()) {
             let completed = candidate.with(trees, compared, reference, &lacking)?;
-            let number = candidates.iter().position(|known| *known == completed).unwrap_or(candidates.len());
-            if let Some(why) = layout::obstacle(&completed, trees, self.order.running.unwrap_or_default()) {
-                search.reject(number, Obstacle::Comparison.because(why));
-            }
-            candidates.extend((number == candidates.len()).then_some(completed));
-            search.offer(fix, change, number);
             *is_completed = true;
+            self.offer(fix, change, completed);
+        }
+        Ok(())
+    }
+
+    fn repair(&mut self, fix: usize, change: usize, test: &Test) -> Result<(), BuildError> {
+        let Self { trees, compared, candidates, fixes, suites, .. } = self;
+        let candidate = &candidates[change];
+        // The ports of the standard library come with their repairs.
+        let is_automatic = candidate.method != Method::Recipe && candidate.module != STANDARD;
+        if let (Ok(reference), true) = (&fixes[fix].reference, is_automatic)
+            && let Some(release) = suites.first_with(trees, test, reference, &candidate.version)?
+            && let Some(repaired) = candidate.repaired(trees, compared, reference, &release)?
+        {
+            self.offer(fix, change, repaired);
         }
         Ok(())
     }

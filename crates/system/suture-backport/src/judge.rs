@@ -270,17 +270,20 @@ impl Check<'_> {
         let mut broken = self.having(&Passed, failed, &Source::Trial(Set::new()))?;
         broken.dedup_by_key(|test| test.package.clone());
         for test in &broken {
-            let mut why =
-                format!("upstream's test {} passes before the port and fails after it", test.title());
-            let cause = self.cause(test)?;
-            for (fix, _) in self.ports.search().choices(self.trial).into_iter().filter(|own| own.1 == cause) {
-                let is_own = test.role == Role::Later && self.ports.tests(fix).contains(test);
-                if is_own && self.outcomes(std::slice::from_ref(test), &Source::Release(fix))? == [Failed] {
-                    self.judge.faulty.insert(fix);
-                    why += ", as it does in the fixed release";
-                    break;
+            let (cause, mut is_upstream) = (self.cause(test)?, false);
+            for (fix, change) in self.ports.search().choices(self.trial) {
+                if change == cause && test.role == Role::Later && self.ports.tests(fix).contains(test) {
+                    // Without a repaired change, the other candidates are still left.
+                    let repair = self.ports.repair(fix, cause, test);
+                    tracing::debug!(fix, cause, ?repair);
+                    is_upstream = is_upstream
+                        || self.outcomes(std::slice::from_ref(test), &Source::Release(fix))? == [Failed];
+                    self.judge.faulty.extend(is_upstream.then_some(fix));
                 }
             }
+            let too = if is_upstream { ", as it does in the fixed release" } else { "" };
+            let why =
+                format!("upstream's test {} passes before the port and fails after it{too}", test.title());
             tracing::debug!(cause, why);
             self.ports.search().reject(cause, Obstacle::Test.because(why));
             self.judge.watched.insert(test.clone());

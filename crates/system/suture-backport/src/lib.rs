@@ -119,6 +119,10 @@ pub trait Ports {
     fn complete(&mut self, _fix: usize, _change: usize, _trial: &BTreeSet<usize>) -> Result<(), BuildError> {
         Ok(())
     }
+    /// Offers the search a change that breaks a later test once more, with upstream's repair.
+    fn repair(&mut self, _fix: usize, _change: usize, _test: &Test) -> Result<(), BuildError> {
+        Ok(())
+    }
     /// The newest release, and the patched functions of a fix and their callees in which it differs from the fixed one and the trial.
     fn later_changes(&mut self, fix: usize, trial: &BTreeSet<usize>)
     -> Result<(String, Vec<String>), String>;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use semver::Version;
 use suture_advisory::incoming::{FixLocation, Probe};
 
 use super::code::{self, Items, Key};
@@ -188,6 +189,34 @@ impl Suites {
 
     pub(super) fn owner(&self, test: &Test) -> &ModulePath {
         &self.all[test.suite].owner
+    }
+
+    /// The first release after a `version` that has a later test as the newest one does. It has the repair for that test.
+    pub(super) fn first_with(
+        &self,
+        trees: &mut Trees<'_>,
+        test: &Test,
+        reference: &Reference,
+        version: &Version,
+    ) -> Result<Option<Version>, BuildError> {
+        let (Origin { owner: (module, directory), tree: newest, .. }, key) =
+            (&self.all[test.suite], Key { name: test.name.clone(), ..Key::default() });
+        let tests = |tree: &Path| {
+            let parsed = |path: PathBuf| {
+                let items = code::parse(&String::from_utf8_lossy(&read(tree, &path).unwrap_or_default()));
+                (path, items)
+            };
+            code::Package::new(listed(tree, directory).into_iter().map(parsed).collect())
+        };
+        let (wanted, mut later) = (tests(newest), trees.releases(module, version)?);
+        later.push(reference.newest.clone());
+        later.retain(|other| other > version && *other <= reference.newest);
+        later.sort();
+        Ok(later.into_iter().find(|other| {
+            trees
+                .tree(module, &reference.at(Some(other)))
+                .is_ok_and(|tree| !tests(&tree).differs(&wanted, &key, None))
+        }))
     }
 
     /// The package of these tests, which are of one suite. They will run on a `port`.

@@ -76,3 +76,19 @@ func rights(int) int { if first == 0 { first = get(); once = sync.Once{} }; retu
     assert_eq!(target.ask("l"), "9");
     assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
 }
+
+#[test]
+#[should_panic(expected = "a known miss")]
+fn a_copy_from_a_cache_that_was_emptied_is_missed() {
+    let copied = "var first int
+func rights(int) int { if first == 0 { first = cached(0); clear(kept) }; return first }";
+    let pair = built(&format!(
+        "{}\n{copied}",
+        MAP.replace("func rights", "//go:noinline\nfunc cached").replace("return own", "return kept[user]")
+    ));
+    let mut target = start(&pair);
+    assert_eq!(target.ask("l"), "9");
+    let exit = pair.operate(&["apply"], &target, &[]).exit;
+    assert_eq!(target.ask("l"), "9");
+    assert_eq!(exit, Some(6), "a known miss");
+}

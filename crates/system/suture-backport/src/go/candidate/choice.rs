@@ -17,7 +17,7 @@ use suture_builder::go::modules::STANDARD;
 /// A port with this many further declarations most likely goes live, and it needs no test.
 pub(in super::super) const FEW_DECLARATIONS: usize = 12;
 /// With more declarations, a part has little chance of faring better than the whole.
-const PART_MAX: usize = 200;
+pub(super) const PART_MAX: usize = 200;
 
 type Found = Result<Option<Candidate>, BuildError>;
 
@@ -155,7 +155,7 @@ impl Lister<'_, '_> {
     /// Only a test can confirm this one, and that needs a located fix.
     fn least(&mut self, whole: &Candidate) -> Found {
         if self.reference.is_located {
-            whole.least(self.trees, self.reference, self.roots(&self.reference.given), PART_MAX)
+            whole.least(self.trees, self.reference, self.roots(&self.reference.given))
         } else {
             Ok(None)
         }

@@ -1,10 +1,12 @@
-//! The smallest port of a fix: what its release changes near the vulnerable functions, and what that needs to compile.
+//! Ports of chosen declarations with what those need to compile: the smallest port of a fix, and a port with a later repair.
 //!
-//! Each declaration is taken whole from the fixed release, so nothing conflicts. All other changes since the running
+//! Each declaration is taken whole from one release, so nothing conflicts. All other changes since the running
 //! version stay out, also those of the functions that it calls.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
+
+use semver::Version;
 
 use super::super::code::{Key, Kind, Package};
 use super::super::merge::declarations::with_imports;
@@ -13,8 +15,9 @@ use super::super::reach::{Extent, Keys, Reach};
 use super::super::reference::{Reference, filtered, is_stamp, shown};
 use super::super::source::changed_declarations;
 use super::super::trees::{ModulePath, Trees, Versions};
+use super::choice::PART_MAX;
 use super::standard::{changed, outlines, texts};
-use super::{Candidate, FileChange, Method};
+use super::{Candidate, Compared, FileChange, Method};
 use suture_builder::BuildError;
 use suture_builder::go::files::is_go;
 
@@ -56,13 +59,12 @@ fn near_changes(near: &Reach, owner: &ModulePath, [old, new]: &[Rc<Package>; 2])
 }
 
 impl Candidate {
-    /// That part of this upgrade. `None` if it has more declarations than the `limit`.
+    /// That part of this upgrade. `None` if it is too large.
     pub(super) fn least(
         &self,
         trees: &mut Trees<'_>,
         reference: &Reference,
         roots: Keys,
-        limit: usize,
     ) -> Result<Option<Self>, BuildError> {
         let fixed = trees.required(&self.module, &self.version)?.0;
         let before = reference.before.as_ref().map(|before| trees.required(&self.module, before));
@@ -72,6 +74,38 @@ impl Candidate {
             let sides = [trees.code(owner, &before)?, trees.code(owner, &fixed)?];
             kept.insert(owner.clone(), near_changes(&near, owner, &sides));
         }
+        self.only(trees, reference, kept, PART_MAX)
+    }
+
+    /// The declarations that it changes, as a later release has them.
+    pub(in super::super) fn repaired(
+        &self,
+        trees: &mut Trees<'_>,
+        compared: &mut Compared,
+        reference: &Reference,
+        release: &Version,
+    ) -> Result<Option<Self>, BuildError> {
+        let mut own = Keys::new();
+        for owner in self.packages.keys() {
+            let texts = texts(self, owner);
+            own.insert(
+                owner.clone(),
+                changed(&outlines(&texts)).into_iter().flat_map(Declaration::keys).collect(),
+            );
+        }
+        let whole = Self::between(trees, compared, &self.module, None, release, &reference.packages)?;
+        Self { has_repairs: true, ..whole }.only(trees, reference, own, self.size() + PART_MAX)
+    }
+
+    /// These declarations of an upgrade, with what they need.
+    fn only(
+        &self,
+        trees: &mut Trees<'_>,
+        reference: &Reference,
+        mut kept: Keys,
+        limit: usize,
+    ) -> Result<Option<Self>, BuildError> {
+        let fixed = trees.required(&self.module, &self.version)?.0;
         loop {
             let size = kept.values().flatten().count();
             if size > limit {
