@@ -295,7 +295,8 @@ impl<'a> File<'a> {
                 }
                 _ => (&code[code.len().saturating_sub(1)..], &[][..]),
             };
-            let is_plain = keyword == "struct" && !is_tagged && !kind.is_empty();
+            let is_embedded = matches!(kind, [] | ["[", .., "]"]);
+            let is_plain = keyword == "struct" && !is_tagged && !is_embedded;
             for name in names.iter().step_by(2) {
                 let own = self.item(name, &[], kind);
                 all.push(Item { digest: digest((name, kind)), signature: digest(kind), is_plain, ..own });

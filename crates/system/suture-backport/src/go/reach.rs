@@ -4,8 +4,8 @@
 //! and all others if a reached interface has it. Startup code is reached if it uses a reached variable. So the result errs
 //! towards too many. It misses a function that other code has stored in a field or a variable, and calls by reflection.
 //!
-//! The [near](Extent::Near) code has only the methods of types that the reached code names, or finds in a field that it
-//! uses. It lacks the other types behind an interface, which a caller may pass in.
+//! The [near](Extent::Near) code lacks what those functions don't run themselves: the types of unused fields, the private
+//! methods of other types, and the methods that only their callers use.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -30,10 +30,10 @@ pub(super) trait Packages {
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Extent {
-    /// All that may run. A port that equals the fixed release there needs no test.
+    /// All that may belong to them. A port that equals the fixed release there needs no test.
     #[default]
     Whole,
-    /// What runs whatever the callers pass in. No port may lack the fixing release's changes there.
+    /// What they may run. No port may lack the fixing release's changes there.
     Near,
 }
 
@@ -138,14 +138,13 @@ impl Reach {
                     && item.kind == Kind::Function
                     && names.any(|name| is_variable(plain(name)));
             }
-            let is_called = known.contains(&plain(receiver))
-                && (selectors.contains(name)
-                    || is_exported(name) && (self.words.contains(name) || is_called_back(name)));
-            is_called
-                || self.extent == Extent::Whole
-                    && (selectors.contains(name)
-                        || self.required.contains(name) && self.words.contains(name)
-                        || is_exported(name) && !is_exported(receiver) && known.contains(&plain(receiver)))
+            let (is_whole, has_type) = (self.extent == Extent::Whole, known.contains(&plain(receiver)));
+            let is_called =
+                || self.words.contains(name) || is_called_back(name) || is_whole && !is_exported(receiver);
+            // An interface of any package may have an exported method.
+            selectors.contains(name) && (is_whole || has_type || is_exported(name))
+                || self.required.contains(name) && self.words.contains(name)
+                || is_exported(name) && has_type && is_called()
         };
         let unknown =
             package.items.iter().filter(|(key, _)| !known.contains(key)).flat_map(|(_, items)| items);
@@ -202,11 +201,17 @@ mod tests {
     }
 
     #[test]
-    fn near_code_has_the_methods_of_used_fields_only() {
-        let text = "func F(t T, i I) { i = &t.a; i.Go() }; type I interface { Go() }; type T struct { a A; b B }; \
-                    type A int; type B int; func (A) Go() {}; func (B) Go() {}";
-        assert_eq!(within(Extent::Near, [text, ""]), "A F A.Go I T");
-        assert_eq!(reached([text, ""]), "A B F A.Go B.Go I T");
+    fn near_code_has_a_private_method_only_through_its_type_or_an_interface() {
+        let text = "func F(t T) { t.a.run() }; type T struct { a A; b B }; type A int; type B int; \
+                    func (A) run() {}; func (B) run() {}; type I interface { run() }";
+        assert_eq!(within(Extent::Near, [text, ""]), "A F T A.run");
+        assert_eq!(reached([text, ""]), "A B F T A.run B.run");
+        for (old, new) in [("a A", "a I"), ("b B", "B[int]"), ("run", "Run")] {
+            assert!(
+                within(Extent::Near, [&text.replace(old, new), ""]).to_lowercase().contains("b.run"),
+                "{new}"
+            );
+        }
     }
 
     #[test]

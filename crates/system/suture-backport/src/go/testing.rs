@@ -160,20 +160,17 @@ impl Suites {
                 .collect();
             added.retain(|_| fix.recipe.is_some());
             let (owner, package) = ((module.clone(), directory.to_owned()), import(module, directory));
-            // Go has many releases with a few fixes each. A test that has not changed since then needs no build of its own.
-            let is_shared = module == STANDARD && added.is_empty();
-            let of_fix = self.number(Origin { owner: owner.clone(), tree: fixed.clone(), added });
-            let of_newest = self.number(Origin { owner, tree: newest.clone(), added: Vec::new() });
+            let suite = self.number(Origin { owner: owner.clone(), tree: fixed.clone(), added });
             for (rank, (is_far, is_old, name)) in
                 first.into_iter().map(|test| (0, test)).chain(own.into_iter().map(|test| (1, test)))
             {
                 let role =
                     if later.iter().any(|(.., other)| *other == name) { Role::Superseded } else { Role::Fix };
-                let suite = if is_shared && role == Role::Fix { of_newest } else { of_fix };
                 all.insert((rank, is_far, is_old, Test { suite, package: package.clone(), name, role }));
             }
             later.retain(|(is_far, ..)| !is_far || fix.functions.is_empty());
-            let test = |name| Test { suite: of_newest, package: package.clone(), name, role: Role::Later };
+            let suite = self.number(Origin { owner, tree: newest.clone(), added: Vec::new() });
+            let test = |name| Test { suite, package: package.clone(), name, role: Role::Later };
             all.extend(later.into_iter().map(|(is_far, is_old, name)| (1, is_far, is_old, test(name))));
         }
         Ok(all.into_iter().map(|(.., test)| test).filter(|test| seen.insert(test.clone())).collect())

@@ -81,7 +81,7 @@ func rights(int) int { if first == 0 { first = get(); once = sync.Once{} }; retu
 #[should_panic(expected = "a known miss")]
 fn a_copy_from_a_cache_that_was_emptied_is_missed() {
     let copied = "var first int
-func rights(int) int { if first == 0 { first = cached(0); clear(kept) }; return first }";
+func rights(int) int { if first == 0 { first = cached(0); delete(kept, 0) }; return first }";
     let pair = built(&format!(
         "{}\n{copied}",
         MAP.replace("func rights", "//go:noinline\nfunc cached").replace("return own", "return kept[user]")
