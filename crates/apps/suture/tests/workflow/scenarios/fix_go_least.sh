@@ -7,6 +7,10 @@ release() {
   perl -pe "s/«(\d):(.*?)\|(.*?)»/$2 < \$1 ? \$2 : \$3/ge" << 'END' | go_module example.org/answer "$1"
 package answer
 
+«1:import "unicode/utf8"|»
+
+«1:func Width(text string) int { return utf8.RuneCountInString(text) }|»
+
 type counter interface{ add() }
 
 type calls struct{ «1:|resets int; »n int }

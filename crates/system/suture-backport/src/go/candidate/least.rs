@@ -177,7 +177,8 @@ impl FileChange {
         let (before, mut after) = (Outline::of(&old), Outline::of(&new));
         after.preamble = if self.new.is_some() { after.preamble } else { before.preamble };
         let text = select(&before, &after, &|one| one.keys().any(|key| kept.contains(&key)));
-        let text = with_imports(&text, [&old, &old, &new]);
+        // The declarations that stay old may need an import that the release has dropped.
+        let text = with_imports(&with_imports(&text, [&old, &old, &new]), [&new, &new, &old]);
         self.declarations = changed_declarations(&old, &text);
         self.new = Some(text.into_bytes().into());
         !self.declarations.is_empty()
