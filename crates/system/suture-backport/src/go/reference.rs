@@ -222,12 +222,8 @@ impl Reference {
             .collect()
         };
         let words = used(&own);
-        // Otherwise each of the advisory's packages must have one change, with its helpers.
-        let tops = filtered(&own, |_, key| !words.contains(&key.name));
-        let is_single = |(owner, keys): (&ModulePath, &BTreeSet<Key>)| {
-            keys.len() == 1 && (tops.len() == 1 || named.contains_key(owner))
-        };
-        self.is_located = is_known || !tops.is_empty() && tops.iter().all(is_single);
+        self.is_located =
+            is_known || own.values().flatten().filter(|key| !words.contains(&key.name)).count() == 1;
         self.own = filtered(&changes, |owner, key| {
             has(&own, owner, key)
                 || own.contains_key(owner) && words.contains(&key.name) && !is_shared(owner, key)

@@ -65,7 +65,6 @@ impl<'p> Kept<'p> {
         }
         let failed = || BuildError::doing("keeping the record of the build");
         let directory = suture_os::files::directory_of(&self.record);
-        crate::cache::prune(directory, crate::cache::UNUSED_MAX);
         let scratch =
             fs::create_dir_all(directory).and_then(|()| tempfile::tempdir_in(directory)).map_err(failed())?;
         let file = scratch.path().join("download");
