@@ -1,6 +1,7 @@
 //! The link to the server of a fleet. Each job has a thread, so that none waits for another:
 //! certificates, the desired state, downloads, reports and samples.
 
+mod classes;
 mod deposit;
 mod download;
 mod identity;
@@ -22,6 +23,7 @@ use suture_agent::{
     FIRST_REPORT_WAIT, PatchRule, ServerSettings, SignalSettings, calls_for_report, is_news, reconnect_delay,
 };
 use suture_fleet_api::ErrorKind;
+use suture_fleet_api::classes::VulnerableJar;
 use suture_fleet_api::exposure::ProcessGroup;
 use suture_fleet_api::instance::Incarnation;
 use suture_fleet_api::node::{DesiredState, MemoryAudit, PatchReport};
@@ -80,6 +82,8 @@ struct Unit {
     rules: Vec<PatchRule>,
     samples: VecDeque<(Instant, BTreeMap<String, Reading>)>,
     software: Option<Arc<software::Software>>,
+    /// The keys of the vulnerable code that its JVMs have not loaded.
+    unloaded: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -103,6 +107,8 @@ struct Shared {
     /// How many signatures on changes of the trust root the server has.
     amendments: Option<u64>,
     programs: programs::Requests,
+    /// The classes that the server asks about.
+    classes: BTreeMap<String, VulnerableJar>,
     problems: Problems,
 }
 
@@ -159,6 +165,7 @@ impl Link {
         link.spawn(sample::keep);
         let assigned = state.assigned();
         link.spawn(move |link| software::keep(link, &assigned));
+        link.spawn(classes::keep);
         link.spawn(trust::keep);
         Ok(link)
     }
@@ -262,6 +269,7 @@ impl Link {
                     shared.report_every_ms = desired.report_every_ms;
                     shared.amendments = desired.amendments;
                     shared.programs.follow(&desired.programs);
+                    shared.classes.clone_from(&desired.classes);
                 });
                 (self.tell)(News::Desired(Box::new(desired)));
                 drop(self.wait(FIRST_REPORT_WAIT, |shared| !is_due || shared.last_report >= Some(arrived)));

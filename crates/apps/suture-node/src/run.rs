@@ -36,7 +36,8 @@ pub fn run(settings_file: SettingsFile, state: &StateDirectory) -> Result<(), Fa
         })?;
     }
     listen_to_kernel(sender.clone());
-    crate::unloaded::watch(state.clone(), sender.clone());
+    let agent = sender.clone();
+    crate::unloaded::watch(state.clone(), move |alarm| agent.send(Message::Alarm(alarm)).is_ok());
     tracing::info!("the agent keeps patches as `{}` says", settings_file.path.display());
     Driver::new(state, settings_file, settings, sender)?.work(&receiver);
     Ok(())

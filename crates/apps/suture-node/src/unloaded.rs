@@ -3,15 +3,14 @@
 //! The JVM's list of classes is read from outside, so loading a class takes no longer.
 
 use std::collections::BTreeMap;
-use std::sync::mpsc::Sender;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use suture_agent::Identity;
-use suture_host::software::classes::{Classes, VulnerableCode};
+use suture_fleet_api::classes::VulnerableCode;
+use suture_host::software::classes::Classes;
 use suture_text::page::{clean, listed};
 
-use crate::messages::Message;
 use crate::{StateDirectory, daemons};
 
 const LOOK_EVERY: Duration = Duration::from_secs(5);
@@ -40,29 +39,33 @@ pub fn read(state: &StateDirectory) -> Result<Vec<Unloaded>, String> {
     all.map_err(|error| format!("`{}` can't be read ({error}); run `sudo suture fix`", path.display()))
 }
 
-/// Tells the agent of each change of the alarm, from a background thread.
-pub(crate) fn watch(state: StateDirectory, agent: Sender<Message>) {
+/// Tells each change of the alarm from a background thread, until `tell` returns false.
+pub(crate) fn watch(state: StateDirectory, tell: impl Fn(Option<String>) -> bool + Send + 'static) {
     std::thread::spawn(move || {
         let mut told = None;
-        loop {
-            let began = cpu_time();
-            let alarm = read(&state).map_or_else(Some, |watched| alarm(&watched));
-            if alarm != told && agent.send(Message::Alarm(alarm.clone())).is_err() {
-                return;
-            }
-            told = alarm;
-            std::thread::sleep(
-                (cpu_time().saturating_sub(began) * IDLE_FACTOR).clamp(LOOK_EVERY, 12 * LOOK_EVERY),
-            );
-        }
+        paced(|| {
+            let alarm = read(&state).map_or_else(Some, |watched| look(&watched));
+            std::mem::replace(&mut told, alarm.clone()) == alarm || tell(alarm)
+        });
     });
+}
+
+/// Repeats a look at the JVMs until it returns false.
+pub(crate) fn paced(mut look: impl FnMut() -> bool) {
+    let mut began = cpu_time();
+    while look() {
+        std::thread::sleep(
+            (cpu_time().saturating_sub(began) * IDLE_FACTOR).clamp(LOOK_EVERY, 12 * LOOK_EVERY),
+        );
+        began = cpu_time();
+    }
 }
 
 fn cpu_time() -> Duration {
     nix::time::clock_gettime(nix::time::ClockId::CLOCK_THREAD_CPUTIME_ID).map(Into::into).unwrap_or_default()
 }
 
-fn alarm(watched: &[Unloaded]) -> Option<String> {
+fn look(watched: &[Unloaded]) -> Option<String> {
     watched.first()?;
     let (mut pids, mut texts) = (suture_os::process::all().unwrap_or_default(), Vec::new());
     pids.retain(|pid| {
@@ -73,19 +76,30 @@ fn alarm(watched: &[Unloaded]) -> Option<String> {
         let process = daemons::snapshot(pid);
         let own: Vec<_> = watched.iter().filter(|own| own.daemon.has(&process)).collect();
         let Some(classes) = own.first().and_then(|_| Classes::of(pid)) else { continue };
-        let loaded: BTreeMap<_, _> =
-            own.iter().filter_map(|own| Some((&own.id, *classes.loaded(&own.code)?.first()?))).collect();
-        let items: Vec<_> =
-            loaded.iter().map(|(id, class)| format!("{} ({id})", class.replace('/', "."))).collect();
-        texts.extend((!items.is_empty()).then(|| {
-            format!(
-                "{} ({pid}) has loaded the vulnerable {}; run `sudo suture fix {pid}`",
-                own[0].daemon.name,
-                listed(&items, 12)
-            )
-        }));
+        let loaded = own.iter().filter_map(|own| Some((&own.id, *classes.loaded(&own.code)?.first()?)));
+        texts.extend(finding(
+            (&own[0].daemon.name, pid),
+            &loaded.collect(),
+            &format!("sudo suture fix {pid}"),
+        ));
     }
-    (!texts.is_empty()).then(|| clean(&format!("alarm: {}", texts.join(". "))))
+    alarm(&texts)
+}
+
+/// The sentence for a process that has `loaded` a class of each of these vulnerabilities.
+pub(crate) fn finding(
+    (name, pid): (&str, i32),
+    loaded: &BTreeMap<&String, &String>,
+    command: &str,
+) -> Option<String> {
+    let items: Vec<_> =
+        loaded.iter().map(|(id, class)| format!("{} ({id})", class.replace('/', "."))).collect();
+    (!items.is_empty())
+        .then(|| format!("{name} ({pid}) has loaded the vulnerable {}; run `{command}`", listed(&items, 12)))
+}
+
+pub(crate) fn alarm(findings: &[String]) -> Option<String> {
+    (!findings.is_empty()).then(|| clean(&format!("alarm: {}", findings.join(". "))))
 }
 
 #[cfg(test)]

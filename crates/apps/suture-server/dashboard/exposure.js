@@ -93,6 +93,9 @@ function row(vulnerability, workloads) {
   const evidence = Object.entries(vulnerability.evidence ?? {}).map(([kind, number]) =>
     h("p.muted", {}, `${count(number)} ${EVIDENCE.get(kind) ?? kind}`),
   );
+  if (vulnerability.not_loaded) {
+    evidence.push(h("p.muted", {}, `${count(vulnerability.not_loaded)} not loaded`));
+  }
   if (vulnerability.unconfirmed) {
     evidence.push(h("p.muted", {}, `${count(vulnerability.unconfirmed)} with an unconfirmed backport`));
   }

@@ -330,6 +330,7 @@ export type VulnerabilityView = Counts & {
   id: string;
   next?: Array<string>;
   not_affected?: Record<string, number>;
+  not_loaded?: number | null;
   processes: Array<ProcessView>;
   protected_images?: Array<string>;
   rollouts: Array<string>;

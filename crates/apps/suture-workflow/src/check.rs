@@ -134,7 +134,8 @@ fn update<'r>(recipes: impl Iterator<Item = &'r Recipe>, running: &Path) -> Resu
                 .help("check each by itself"));
         }
     }
-    let target = Target { path, build: build_id(&content), steps: steps.into_values().collect() };
+    let target =
+        Target { path, build: build_id(&content), steps: steps.into_values().collect(), ..Target::default() };
     let holes =
         target.steps.iter().flat_map(|step| &step.holes).map(|id| (id.clone(), Vulnerability::default()));
     Ok(Update {

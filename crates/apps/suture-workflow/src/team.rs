@@ -5,6 +5,7 @@ mod batches;
 pub mod builder;
 mod cases;
 pub mod chart;
+mod classes;
 mod images;
 pub mod init;
 pub mod join;

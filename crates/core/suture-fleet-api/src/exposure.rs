@@ -196,11 +196,21 @@ pub struct VulnerabilityView {
     /// In how many of them, without a probe, it is unknown whether results of the old code stay in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unknown_state: Option<u64>,
+    /// How many of the exposed processes have loaded none of its classes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_loaded: Option<u64>,
     /// The images that have it, and whose pods in the whole cluster all run its patch.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub protected_images: BTreeSet<String>,
     /// The open ones first. Unless one vulnerability was asked for, these are only the first open ones.
     pub processes: Vec<ProcessView>,
+}
+
+impl VulnerabilityView {
+    /// Whether it is open only in classes that no JVM has loaded.
+    pub fn is_not_loaded(&self) -> bool {
+        self.not_loaded == Some(self.counts.exposed + self.counts.unknown)
+    }
 }
 
 /// Processes by their protection. A node about which nothing is known counts as one.

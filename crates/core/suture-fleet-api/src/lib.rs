@@ -11,6 +11,7 @@
 
 pub mod act;
 pub mod amendment;
+pub mod classes;
 pub mod drill;
 mod error;
 pub mod exposure;

@@ -3,13 +3,14 @@
 //! The server names bundles and states, never commands, paths or addresses. Those come from the
 //! node's own settings, so a stolen server can't make a node run anything.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use suture_rollout::{Activation, Generation, Membership, Observed, Order, Point, Standing, Term};
 use utoipa::ToSchema;
 
 use crate::act::Act;
+use crate::classes::{VulnerableCode, VulnerableJar};
 use crate::exposure::ProcessGroup;
 use crate::instance::Incarnation;
 use crate::listing::Listing;
@@ -93,6 +94,10 @@ pub struct DesiredState {
     /// The build-ids of the listed files that the node is to hand over, by the id of each request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub programs: BTreeMap<String, String>,
+    /// By the build-ids of the node's jars, the classes that have an open vulnerability.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, BTreeMap<String, VulnerableCode>>)]
+    pub classes: BTreeMap<String, VulnerableJar>,
     /// The same for each instance that the server has placed on this machine, by the agent's name for it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(no_recursion)]
@@ -176,6 +181,9 @@ pub struct NodeReport {
     /// The filter that the last receipt has asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub linked: Option<Box<Linked>>,
+    /// The keys of the code in [`DesiredState::classes`] that none of the node's JVMs has loaded.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unloaded: BTreeSet<String>,
     /// The samples since the last receipt, the oldest first.
     pub samples: Vec<Sample>,
     /// The result of the audit that is due.

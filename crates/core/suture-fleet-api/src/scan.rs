@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::software::{Acceptance, Component, Gap, LoadedFile, Service};
+use crate::classes::{VulnerableCode, VulnerableJar};
+use crate::software::{Acceptance, Component, Ecosystem, Gap, LoadedFile, Service};
 
 /// What a scan has found in a set of services.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -26,6 +27,10 @@ pub struct Scan {
     /// By the SHA-256 of a bundle, the vulnerabilities whose advisory or recipe has changed since it was made.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub stale: BTreeMap<String, BTreeSet<String>>,
+    /// By the build-ids of jars, the classes of each vulnerability that has no patch.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, BTreeMap<String, VulnerableCode>>)]
+    pub classes: BTreeMap<String, VulnerableJar>,
 }
 
 /// The result for one program, library or jar.
@@ -149,6 +154,31 @@ impl Scan {
     pub fn names<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a str> {
         let aliases = self.vulnerabilities.get(id).into_iter().flat_map(|known| &known.aliases);
         std::iter::once(id).chain(aliases.map(String::as_str))
+    }
+
+    /// The build-ids of the files in which a vulnerability is open, if all of them are jars that have it in their own classes.
+    pub fn open_jars<'a>(
+        &self,
+        service: &'a Service,
+        id: &str,
+        is_patched: &dyn Fn(&LoadedFile, &str) -> bool,
+    ) -> Option<Vec<&'a str>> {
+        let mut all = Vec::new();
+        for file in &service.files {
+            let findings = self.files.get(&service.key_of(file)).into_iter().flat_map(|own| &own.findings);
+            for finding in
+                findings.filter(|own| own.id == id && !matches!(own.impact, Impact::NotAffected(_)))
+            {
+                if finding.component.ecosystem != Ecosystem::Maven
+                    || file.patched_from().contains(&finding.component)
+                {
+                    return None;
+                } else if !self.names(id).any(|name| is_patched(file, name)) {
+                    all.push(&*file.build);
+                }
+            }
+        }
+        Some(all)
     }
 
     /// Judges one process of a service. A file that the scan lacks is a gap.

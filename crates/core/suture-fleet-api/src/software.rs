@@ -257,6 +257,9 @@ pub struct SoftwareView {
     pub unlisted: Vec<String>,
     /// For each signal that counts requests, the nodes on which it has had none of late.
     pub idle: BTreeMap<String, Vec<String>>,
+    /// The keys of the code in the last scan that no JVM of the fleet has loaded.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unloaded: BTreeSet<String>,
 }
 
 /// A service, and where it runs.

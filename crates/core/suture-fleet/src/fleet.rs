@@ -1,6 +1,7 @@
 //! The state of a fleet, and how records change it.
 
 mod acts;
+mod classes;
 mod clones;
 mod consensus;
 mod desired;

@@ -12,6 +12,7 @@ const NAME_BYTES_MAX: usize = 253;
 const LABELS_MAX: usize = 64;
 const REASON_BYTES_MAX: usize = 1000;
 const PATCHES_MAX: usize = 1000;
+const UNLOADED_MAX: usize = 1_000;
 const SENTENCES_MAX: usize = 16;
 const SENTENCE_BYTES_MAX: usize = 400;
 const TEXT_BYTES_MAX: usize = 2000;
@@ -152,6 +153,8 @@ pub(crate) fn trim(report: &mut NodeReport) {
     }
     report.signals.retain(|name| name.len() <= SIGNAL_BYTES_MAX);
     report.signals.truncate(SIGNALS_MAX);
+    let unloaded = std::mem::take(&mut report.unloaded).into_iter();
+    report.unloaded = unloaded.filter(|key| key.len() <= NAME_BYTES_MAX).take(UNLOADED_MAX).collect();
     if let Some(groups) = &mut report.processes {
         trim_processes(groups);
     }

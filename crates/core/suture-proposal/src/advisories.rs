@@ -405,6 +405,7 @@ impl<'a> History<'a> {
             is_probed: false,
             probe: None,
             takes_unconfirmed: false,
+            is_unloaded: false,
             also_in: BTreeSet::new(),
             commits,
             names: names.filter(|_| self.ecosystem == "Maven").cloned().collect(),

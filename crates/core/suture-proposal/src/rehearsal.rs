@@ -10,6 +10,9 @@ use crate::update::{Update, is_plain};
 /// The name and the source of a service that only loads the classes of a jar.
 pub const LOADER: (&str, &str) = ("Loader.java", include_str!("rehearsal/Loader.java"));
 
+/// The file with the classes that it must not load.
+pub const DEFERRED: &str = "lib/deferred";
+
 /// Units that start no service with the settings of their package, and a command that does.
 const STARTS: [(&str, &str); 3] = [
     ("ssh", "ssh-keygen -A; exec /usr/sbin/sshd -D -e"),

@@ -117,7 +117,7 @@ impl<'a> Planner<'a> {
                     family.into_iter().filter(|change| change.to.is_some())
                 {
                     let blank =
-                        || Target { path: file.path.clone(), build: file.build.clone(), steps: Vec::new() };
+                        || Target { path: file.path.clone(), build: file.build.clone(), ..Target::default() };
                     let holes = fates
                         .into_iter()
                         .filter(|(_, status)| *status == FixStatus::Restart)

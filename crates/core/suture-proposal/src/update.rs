@@ -30,7 +30,7 @@ pub struct Update {
 }
 
 /// One build that lacks an update.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     /// Its path.
     pub path: String,
@@ -38,6 +38,9 @@ pub struct Target {
     pub build: String,
     /// Its outdated components. Only a program outside the distribution has several.
     pub steps: Vec<Step>,
+    /// For a jar of a fleet, the coordinates of the other jars in its JVMs, by their build-ids. Its source may need them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub beside: BTreeMap<String, String>,
 }
 
 /// One component, from the version that runs to the one with the fixes.

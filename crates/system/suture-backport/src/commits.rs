@@ -81,17 +81,21 @@ impl Repositories {
         repository: &str,
         release: &str,
         files: &[TestFile],
-    ) -> Option<Vec<TestFile>> {
-        let (hash, _) = self.history(repository, &repository, release).ok()?.last()?.clone();
-        let git = self.stores.get(repository)?;
-        download(git, repository, &hash).ok()?;
-        let archive = test_directories(git, &hash, files.iter().map(|file| &file.path))?;
-        let all = Jar::open(&*archive, archive.len() as u64).ok()?;
+    ) -> Result<Vec<TestFile>, String> {
+        let history = self.history(repository, &repository, release).map_err(|error| error.to_string())?;
+        let (hash, _) =
+            history.last().ok_or_else(|| format!("{repository} has no tag for {release}"))?.clone();
+        let missing = || format!("the tests of {release} can't be read");
+        let git = self.stores.get(repository).ok_or_else(missing)?;
+        download(git, repository, &hash)?;
+        let archive =
+            test_directories(git, &hash, files.iter().map(|file| &file.path)).ok_or_else(missing)?;
+        let all = Jar::open(&*archive, archive.len() as u64).map_err(|_| missing())?;
         let later = |file: &TestFile| {
             let sides = [file.sides[1].clone(), Some(all.read(file.path.to_str()?).ok()?.into())];
             Some(TestFile { path: file.path.clone(), sides, archive: Some(Rc::clone(&archive)) })
         };
-        Some(files.iter().filter_map(later).collect())
+        Ok(files.iter().filter_map(later).collect())
     }
 
     /// The changes of these links to the `fixed` release, without tests and documents, whether or not they can be ported.

@@ -270,6 +270,10 @@ impl Ports for JarFixes {
         &self.fixes[fix].tests
     }
 
+    fn untested(&self, fix: usize) -> Option<&str> {
+        self.fixes[fix].untested.as_deref()
+    }
+
     fn run_tests(
         &mut self,
         tests: &[&Test],

@@ -342,13 +342,12 @@ impl Check<'_> {
         results.sort_by(|one, other| one.name.cmp(&other.name));
         let skipped =
             self.all_tests(fix).iter().filter(|test| test.role != Role::Later).count() - tests.len();
-        if skipped > 0 {
-            let outcome = not_run(&format!("only {TESTS_MAX} tests of a fix are run"));
-            results.push(UpstreamTest {
-                name: counted(skipped, "other test"),
-                before: outcome.clone(),
-                after: outcome,
-            });
+        let omitted = (skipped > 0)
+            .then(|| (counted(skipped, "other test"), format!("only {TESTS_MAX} tests of a fix are run")));
+        let later =
+            self.ports.untested(fix).map(|why| ("later tests".to_owned(), clean(&format!("{why:.300}"))));
+        for (name, why) in omitted.into_iter().chain(later) {
+            results.push(UpstreamTest { name, before: not_run(&why), after: not_run(&why) });
         }
         let (confirmation, refusal) = match (doubt, results.iter().find(|test| test.is_evidence())) {
             (None, _) => (Confirmation::SameCode, None),

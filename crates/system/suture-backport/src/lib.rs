@@ -128,6 +128,10 @@ pub trait Ports {
     -> Result<(String, Vec<String>), String>;
     /// The tests for a fix, the most relevant first.
     fn tests(&self, fix: usize) -> &[Test];
+    /// Why the tests of the newest release are not among them.
+    fn untested(&self, _fix: usize) -> Option<&str> {
+        None
+    }
     /// The test that Suture ships for a fix.
     fn probe(&self, _fix: usize) -> Option<&Test> {
         None

@@ -27,7 +27,7 @@ use suture_proposal::update::FixStatus;
 use suture_proposal::upstream::{PortReview, UpstreamTest};
 
 pub use self::request::{Package, PackageFix, Project, ProjectFix, Request, Subject, single_patch};
-pub use self::witnesses::obstacles;
+pub use self::witnesses::{fixed_on_load, obstacles};
 use crate::Failure;
 use crate::comparison::{BuildFile, Compared, Settings};
 

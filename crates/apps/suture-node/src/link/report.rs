@@ -18,7 +18,7 @@ use suture_signals::Sampler;
 
 use super::sample::{EVERY as SAMPLE_EVERY, KEPT_MAX};
 use super::software::Software;
-use super::{Link, Outbox, REQUEST_GAP, Retry, Shared, Unit};
+use super::{Link, REQUEST_GAP, Retry, Shared, Unit};
 
 /// The most samples in one report.
 const SAMPLES_MAX: usize = 4000;
@@ -77,7 +77,7 @@ impl Sent {
             && unit.software.as_ref().is_some_and(is_new)
     }
 
-    fn report(&self, outbox: &Outbox, filter: Option<usize>) -> Option<NodeReport> {
+    fn report(&self, Unit { outbox, unloaded, .. }: &Unit, filter: Option<usize>) -> Option<NodeReport> {
         let aged = |(taken, sample): &(Instant, Sample)| Sample {
             age_ms: u32::try_from(taken.elapsed().as_millis()).unwrap_or(u32::MAX),
             ..sample.clone()
@@ -94,6 +94,7 @@ impl Sent {
             linked: filter.and_then(|index| self.listed.as_ref()?.filters.get(index).cloned().map(Box::new)),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             samples: self.samples.iter().map(aged).collect(),
+            unloaded: unloaded.clone(),
             audit: outbox.audit.clone(),
             incarnation: outbox.incarnation.clone().map(Box::new),
             ..NodeReport::default()
@@ -231,7 +232,7 @@ impl Reporter<'_> {
         for (sent, (name, unit)) in self.sent.values_mut().zip(&shared.units) {
             let filter = sent.wanted_filter.take_if(|_| !has_filter);
             has_filter |= filter.is_some();
-            all.insert(name.clone(), sent.report(&unit.outbox, filter));
+            all.insert(name.clone(), sent.report(unit, filter));
         }
         let own = all.remove("")??;
         let instances = shared.machine().scope.is_some().then_some(all);

@@ -49,7 +49,11 @@ impl Registry for Maven {
     ) -> Result<Subject, Failure> {
         Ok(request(
             job,
-            PackageFix::Advised { fixes: fixes.into_iter().map(|(_, fix)| fix).collect(), witnesses },
+            PackageFix::Advised {
+                fixes: fixes.into_iter().map(|(_, fix)| fix).collect(),
+                witnesses,
+                beside: job.target.beside.clone(),
+            },
         ))
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use suture_fleet_api::scan::ScanVerdict;
 use suture_fleet_api::software::Ecosystem;
 use suture_host::Failure;
-use suture_host::software::classes::VulnerableCode;
+use suture_host::software::classes::shaded_copies;
 use suture_node::unloaded::Unloaded;
 
 use super::Survey;
@@ -20,10 +20,7 @@ pub(super) fn unloaded(report: &Report) -> BTreeSet<Unloaded> {
     for row in report.verdicts.iter().filter(|row| row.component.ecosystem == Ecosystem::Maven) {
         for pid in row.pids.iter().copied() {
             let shaded = (row.verdict == ScanVerdict::Patched).then(|| {
-                copies
-                    .entry((pid, &row.build))
-                    .or_insert_with(|| VulnerableCode::shaded_copies(pid, &row.build))
-                    .clone()
+                copies.entry((pid, &row.build)).or_insert_with(|| shaded_copies(pid, &row.build)).clone()
             });
             let watched = |code| Unloaded { daemon: daemons::identity(pid), id: row.id.clone(), code };
             all.extend(row.unloaded.iter().cloned().chain(shaded.flatten()).map(watched));

@@ -261,6 +261,7 @@ mod tests {
         Target {
             path: path.into(),
             build: path.into(),
+            beside: BTreeMap::new(),
             steps: vec![Step {
                 from,
                 to: Some("2".into()),

@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use suture_fleet_api::classes::VulnerableCode;
 use suture_fleet_api::proposal::plain;
 use suture_fleet_api::scan::{Impact, Scan};
 use suture_fleet_api::software::Service;
-use suture_host::software::classes::VulnerableCode;
 use suture_proposal::bundle::{self, Made};
 use suture_proposal::update::{FixStatus, FixStatuses, PortInputs, Step, Update, merge};
 use suture_trust::Digest;
@@ -204,10 +204,15 @@ impl Records {
 }
 
 /// The code of a jar that has a vulnerability. It is the whole jar, unless an attempt with the inputs of `updates` has found less.
-pub(crate) fn vulnerable_code(build: &str, id: &str, updates: &[Update]) -> VulnerableCode {
+/// Without the `sources` of a team, the attempts of `fix` count.
+pub(crate) fn vulnerable_code(
+    sources: Option<&Sources>,
+    (build, id): (&str, &str),
+    updates: &[Update],
+) -> VulnerableCode {
     let now: Vec<_> = updates.iter().flat_map(|update| ports(update, build, id)).collect();
-    let record =
-        read::<OfBuild>(&file(Path::new(FIX_STATE), build)).remove(id).filter(|own| own.ports == now);
+    let directory = sources.map_or(FIX_STATE.into(), cache);
+    let record = read::<OfBuild>(&file(&directory, build)).remove(id).filter(|own| own.ports == now);
     VulnerableCode { build: build.to_owned(), classes: record.map(|own| own.classes).unwrap_or_default() }
 }
 

@@ -9,12 +9,14 @@ use suture_fleet_api::proposal::plain;
 use suture_fleet_api::software::{LoadedFile, Service};
 use suture_host::audit::act::INTERRUPTED;
 use suture_host::failure::Kind;
+use suture_host::pipeline::fixed_on_load;
 use suture_host::software::Running;
 use suture_host::{Failure, files};
 use suture_proposal::bundle::{Delta, Made};
 use suture_proposal::rehearsal;
 use suture_proposal::update::Update;
 use suture_rehearsal::{Settings, Summary};
+use suture_text::page::listed;
 use suture_trust::Digest;
 
 use super::{Sources, reason, running_copy};
@@ -74,8 +76,10 @@ fn of_part(
             // Another service with the same library may start where this one doesn't.
             let trial =
                 offered(work.path(), (update, whole), sources, progress).transpose().unwrap_or_else(|| {
-                    let (file, derived) =
-                        (work.path().join(SETTINGS), derived(work.path(), update, service, sources)?);
+                    let (file, derived) = (
+                        work.path().join(SETTINGS),
+                        derived(work.path(), (update, whole), service, sources)?,
+                    );
                     write(&file, 0o644, derived.settings)?;
                     once(work.path(), &file, &[], sources, progress)
                         .map(|trial| Trial { warning: derived.warning, ..trial })
@@ -309,12 +313,25 @@ fn once(
 }
 
 /// Derives a rehearsal file, and puts what it needs into `work`.
-fn derived(work: &Path, update: &Update, service: &Service, sources: &Sources) -> Result<Rehearsal, Failure> {
+fn derived(
+    work: &Path,
+    (update, made): (&Update, &Made),
+    service: &Service,
+    sources: &Sources,
+) -> Result<Rehearsal, Failure> {
     for target in update.targets.iter().filter(|target| target.is_in(service)) {
         let mut jobs = target.steps.iter().filter_map(|step| Job::of(target, step, sources).ok());
         if let Some(job) = jobs.find(|job| job.ecosystem.obstacle(job).is_none())
-            && let Some(rehearsal) = job.ecosystem.rehearsal(&job, work)?
+            && let Some(mut rehearsal) = job.ecosystem.rehearsal(&job, work)?
         {
+            let deferred: Vec<_> = made.deltas.iter().flat_map(|delta| fixed_on_load(&delta.bytes)).collect();
+            if let (Some(warning), false) = (&mut rehearsal.warning, deferred.is_empty()) {
+                write(&work.join(rehearsal::DEFERRED), 0o644, deferred.join("\n"))?;
+                *warning = format!(
+                    "{warning}; it has left out {}, which the patch fixes on load",
+                    listed(&deferred, 4)
+                );
+            }
             return Ok(rehearsal);
         }
     }

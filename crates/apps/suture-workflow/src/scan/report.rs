@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::Serialize;
+use suture_fleet_api::classes::VulnerableCode;
 use suture_fleet_api::exposure::PatchEvidence;
 use suture_fleet_api::scan::{AdvisorySource, Impact, Judged, Scan, ScanVerdict, Vulnerability};
-use suture_fleet_api::software::{Acceptance, Component, Ecosystem, Gap, LoadedFile, Service};
+use suture_fleet_api::software::{Acceptance, Component, Gap, LoadedFile, Service};
 use suture_host::listing::fixes::{Fix, InProcess, in_process};
 use suture_host::software::Running;
-use suture_host::software::classes::{Classes, VulnerableCode};
+use suture_host::software::classes::Classes;
 use suture_proposal::update::Update;
 use suture_text::page::listed;
 
@@ -115,10 +116,9 @@ impl Report {
                 let classes = LazyCell::new(|| Classes::of(*pid));
                 for (id, judged) in scan.assess(service, &is_patched, Timestamp::now()).verdicts {
                     let is_open = judged.verdict == ScanVerdict::Open;
-                    let mut unloaded = is_open
-                        .then(|| open_code(scan, service, id, &is_patched, current))
-                        .flatten()
-                        .unwrap_or_default();
+                    let jars = is_open.then(|| scan.open_jars(service, id, &is_patched)).flatten();
+                    let code = |build| records::vulnerable_code(None, (build, id), current);
+                    let mut unloaded = jars.into_iter().flatten().map(code).collect::<Vec<_>>();
                     if !unloaded
                         .iter()
                         .all(|code| classes.as_ref().and_then(|own| own.loaded(code)) == Some(Vec::new()))
@@ -178,30 +178,6 @@ impl Report {
     pub fn is_open(&self) -> bool {
         self.verdicts.iter().any(|row| row.verdict == ScanVerdict::Open)
     }
-}
-
-/// The code of each file in which a vulnerability is open, if all of them are jars.
-fn open_code(
-    scan: &Scan,
-    service: &Service,
-    id: &str,
-    is_patched: &dyn Fn(&LoadedFile, &str) -> bool,
-    updates: &[Update],
-) -> Option<Vec<VulnerableCode>> {
-    let mut all = Vec::new();
-    for file in &service.files {
-        let findings = scan.files.get(&service.key_of(file)).into_iter().flat_map(|own| &own.findings);
-        for finding in findings.filter(|own| own.id == id && !matches!(own.impact, Impact::NotAffected(_))) {
-            if finding.component.ecosystem != Ecosystem::Maven
-                || file.patched_from().contains(&finding.component)
-            {
-                return None;
-            } else if !scan.names(id).any(|name| is_patched(file, name)) {
-                all.push(records::vulnerable_code(&file.build, id, updates));
-            }
-        }
-    }
-    Some(all)
 }
 
 /// The best evidence for a verdict among the patches of a process.

@@ -24,7 +24,7 @@ impl Updates {
             update.targets.push(Target {
                 path: file.path.clone(),
                 build: file.build.clone(),
-                steps: Vec::new(),
+                ..Target::default()
             });
             update.targets.len() - 1
         });

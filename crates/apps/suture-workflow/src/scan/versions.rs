@@ -67,7 +67,7 @@ impl Checkout {
         {
             return Self::default();
         }
-        let target = Target { path: file.path.clone(), build: file.build.clone(), steps: Vec::new() };
+        let target = Target { path: file.path.clone(), build: file.build.clone(), ..Target::default() };
         let offered = running.is_empty().then(|| sources.program(&target)).flatten();
         let copies: BTreeMap<_, _> =
             running.iter().chain(&offered).filter_map(|path| Some((stamp(path)?, path))).collect();

@@ -47,7 +47,7 @@ pub(super) fn fetch_checkouts(
         !file.gaps.is_empty() && file.components.iter().any(|part| part.ecosystem == Ecosystem::Go)
     };
     for file in services.iter().filter_map(|service| service.files.first()).filter(is_checkout) {
-        let target = Target { path: file.path.clone(), build: file.build.clone(), steps: Vec::new() };
+        let target = Target { path: file.path.clone(), build: file.build.clone(), ..Target::default() };
         fetch_program(&target, fleet, sources, member)
             .unwrap_or_else(|failure| member.progress.note(&failure.in_one_line()));
     }

@@ -307,6 +307,9 @@ impl Member<'_> {
                 }
             }
         }
+        for update in &mut updates {
+            super::classes::describe_jvms(update, &software, &terms.sources);
+        }
         scan.stale = self.stale_patches(&updates, &fleet, &terms.sources);
         let offered = updates.clone();
         updates.retain(|update| {

@@ -84,6 +84,7 @@ impl Member<'_> {
             needs.scan.vulnerabilities.extend(more.vulnerabilities);
             needs.scan.gaps.extend(more.gaps);
         }
+        needs.scan.classes = super::classes::unpatched(needs, &fleet, sources);
         self.server.ask(|client, login| client.upload_scan(login, &needs.scan)).map(drop)
     }
 }

@@ -139,6 +139,7 @@ fn age(at: Timestamp) -> String {
 fn vulnerability(own: &VulnerabilityView, has_gaps: bool, look: &Look) -> String {
     let Counts { exposed, unknown, patched, fixed } = own.counts;
     let (verdict, tone) = match (exposed, unknown, patched + fixed) {
+        _ if own.is_not_loaded() => ("is open but not loaded", Tone::Warn),
         (1.., ..) => ("is open", Tone::Bad),
         (0, 1.., _) => ("may be open", Tone::Warn),
         (0, 0, 0) if has_gaps => ("is in no process that was checked", Tone::Warn),

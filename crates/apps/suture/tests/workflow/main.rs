@@ -93,6 +93,7 @@ scenarios! {
     team_go_corrected
     team_go_parts
     team_handover
+    team_jar_classes
     team_jars
     team_proposal
     team_recipe

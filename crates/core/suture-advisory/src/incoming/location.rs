@@ -58,6 +58,9 @@ pub struct FixLocation {
     /// Whether the user takes a port that can't be confirmed, if there is no other.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_unconfirmed: bool,
+    /// Whether no JVM of the fleet has loaded the classes that it changes, so that they can get their fixed form on load.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unloaded: bool,
 }
 
 /// A Go test that fails while a vulnerability is open. It uses only the public interface, so it compiles in each line of Go.

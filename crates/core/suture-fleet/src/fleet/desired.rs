@@ -27,6 +27,7 @@ impl Fleet {
             desired.instances.insert(self.local_name(name).to_owned(), own);
         }
         desired.programs = self.software.requests.get(node).cloned().unwrap_or_default();
+        desired.classes = self.asked_classes(node);
         // The term is part of it, so that each node answers a new leader at once.
         let content = serde_json::to_vec(&(self.terms.current, &desired)).expect("all keys are strings");
         desired.version = format!("{:.16}", digest(&content));

@@ -145,6 +145,7 @@ impl Fleet {
             (
                 view.counts.exposed == 0,
                 !view.counts.is_open(),
+                view.is_not_loaded(),
                 Reverse(published(&view.id).rank()),
                 view.id.clone(),
             )

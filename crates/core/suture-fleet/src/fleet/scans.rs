@@ -94,6 +94,10 @@ impl Fleet {
             let (digest, builds) = (received.digest.clone(), received.scan.files.len());
             self.record(Record::Scanned { by: by.to_owned(), digest, builds });
         }
+        self.all_changed |= match &self.scans.last {
+            Some(last) => last.scan.classes != received.scan.classes,
+            None => !received.scan.classes.is_empty(),
+        };
         self.scans.last = Some(received);
     }
 

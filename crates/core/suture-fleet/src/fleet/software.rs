@@ -17,6 +17,7 @@ impl Fleet {
         let listing = report.listing.take();
         if let Some(services) = report.software.take() {
             self.software.insert(node, services, *listing.unwrap_or_default());
+            self.changed.extend(self.has_classes().then(|| node.to_owned()));
         }
         if let Some(linked) = report.linked.take() {
             self.software.add_filter(*linked);
@@ -81,6 +82,6 @@ impl Fleet {
             let agreed = digests.remove(&key).flatten().and_then(|digest| self.software.filter(digest));
             *linked = agreed.cloned().unwrap_or_else(|| Linked::new::<&str>(&linked.os, &linked.arch, &[]));
         });
-        SoftwareView { services, unlisted, idle }
+        SoftwareView { services, unlisted, idle, unloaded: self.unloaded() }
     }
 }

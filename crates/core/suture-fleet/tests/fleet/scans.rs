@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use suture_fleet::{Bundle, ReceivedScan};
 use suture_fleet_api::act::Command;
+use suture_fleet_api::classes::VulnerableCode;
 use suture_fleet_api::exposure::{ExposureView, Finding, ProcessGroup, Protection, VulnerabilityView};
 use suture_fleet_api::listing::{Instance, Listing};
 use suture_fleet_api::node::NodeReport;
@@ -396,4 +397,49 @@ fn a_patch_retires_once_the_scan_has_cleared_a_later_release() {
         world.run(3);
         assert_eq!(world.fleet.view().rollouts[0].fixed, fixed, "{build} {findings:?}");
     }
+}
+
+#[test]
+fn a_vulnerability_is_not_loaded_only_where_a_fresh_answer_is_about_its_classes() {
+    fn code(class: &str) -> VulnerableCode {
+        VulnerableCode { build: "old".into(), classes: [class.to_owned()].into() }
+    }
+    let scan = |class: &str| {
+        let mut scan = scan_of(&["old"], &[("CVE-1", "critical", fixable()), ("CVE-2", "low", fixable())]);
+        for finding in scan.files.values_mut().flat_map(|file| &mut file.findings) {
+            finding.component.ecosystem = Ecosystem::Maven;
+        }
+        let jar = |build: &str| (build.to_owned(), [("CVE-1".to_owned(), code(class))].into());
+        Scan { classes: [jar("old"), jar("other")].into(), ..scan }
+    };
+    let seen = |world: &World| {
+        let first = all(world).vulnerabilities.remove(0).id;
+        (one(world, "CVE-1").not_loaded, first == "CVE-1", world.fleet.software().unloaded.len())
+    };
+    let mut world = scanned(&[]);
+    upload(&mut world, scan("Gate"));
+    assert_eq!(world.fleet.desired("a").classes.into_keys().collect::<Vec<_>>(), ["old"]);
+    assert_eq!(seen(&world), (None, true, 0));
+
+    world.describe = |node, _, report| {
+        runs(report, service(&["old"]));
+        report.unloaded.extend((node == "a").then(|| code("Gate").key()));
+    };
+    world.run(1);
+    assert_eq!(seen(&world), (Some(1), true, 0));
+    world.describe = |_, _, report| {
+        runs(report, service(&["old"]));
+        report.unloaded.insert(code("Gate").key());
+    };
+    world.run(1);
+    assert_eq!((seen(&world), counts(&world, "CVE-1")), ((Some(2), false, 1), [2, 0, 0, 0]));
+
+    upload(&mut world, scan("Door"));
+    assert_eq!(seen(&world), (None, true, 0));
+    upload(&mut world, scan("Gate"));
+    world.peers.remove("b");
+    world.run(120);
+    assert_eq!(seen(&world), (Some(1), true, 0));
+    upload(&mut world, Scan { classes: [].into(), ..scan("Gate") });
+    assert!(world.fleet.desired("a").classes.is_empty() && seen(&world).0.is_none());
 }

@@ -132,7 +132,7 @@ fn a_member_is_known_by_its_libraries_and_a_client_is_no_member() {
 
 #[test]
 fn a_program_is_local_only_if_all_its_nodes_say_so() {
-    let targets = vec![Target { path: "/app".into(), build: "old".into(), steps: Vec::new() }];
+    let targets = vec![Target { path: "/app".into(), build: "old".into(), ..Target::default() }];
     let update = Update { targets, ..Update::default() };
     let (yes, no) = ("consensus = true", "consensus = false");
     for (library, keys, expected) in [
@@ -161,7 +161,7 @@ fn a_program_is_local_only_if_all_its_nodes_say_so() {
 
 #[test]
 fn the_group_of_another_daemon_does_not_cover_a_member() {
-    let targets = vec![Target { path: "/app".into(), build: "old".into(), steps: Vec::new() }];
+    let targets = vec![Target { path: "/app".into(), build: "old".into(), ..Target::default() }];
     let update = Update { targets, ..Update::default() };
     let services =
         vec![ServiceView { images: [].into(), service: app(Cargo, "raft"), nodes: vec!["n".into()] }];

@@ -18,7 +18,7 @@ fn the_plan_gates_each_signal_or_says_why_not() {
     let software = SoftwareView {
         services: vec![ServiceView { images: [].into(), service, nodes: nodes.clone() }],
         idle,
-        unlisted: Vec::new(),
+        ..SoftwareView::default()
     };
     let kinds = [
         ("errors", SignalKind::Counts),
@@ -35,7 +35,7 @@ fn the_plan_gates_each_signal_or_says_why_not() {
     };
     let sources = [Sources { nodes: vec!["b".into()], groups: ["ring".into()].into(), ..own.clone() }, own];
     let update = Update {
-        targets: vec![Target { path: "/web".into(), build: "old".into(), steps: Vec::new() }],
+        targets: vec![Target { path: "/web".into(), build: "old".into(), ..Target::default() }],
         ..Update::default()
     };
     let nodes = Nodes::of(&update, &software, &sources);
@@ -58,7 +58,7 @@ fn the_plan_gates_each_signal_or_says_why_not() {
 #[test]
 fn a_small_fleet_has_no_stage_between_its_canary_and_all() {
     let update = Update {
-        targets: vec![Target { path: "/web".into(), build: "old".into(), steps: Vec::new() }],
+        targets: vec![Target { path: "/web".into(), build: "old".into(), ..Target::default() }],
         ..Update::default()
     };
     for (count, percent, seconds) in [(3, 100, 30), (4, 100, 30), (5, 25, 120)] {
@@ -66,7 +66,7 @@ fn a_small_fleet_has_no_stage_between_its_canary_and_all() {
         let nodes = (0..count).map(|number| format!("n{number}")).collect();
         let services =
             vec![ServiceView { images: [].into(), service: Service { files, ..Service::default() }, nodes }];
-        let software = SoftwareView { services, idle: [].into(), unlisted: Vec::new() };
+        let software = SoftwareView { services, ..SoftwareView::default() };
         let plan = Plan::derive("web", Duration::from_mins(2), &Nodes::of(&update, &software, &[])).unwrap();
         assert_eq!(plan.lines()[1], format!("stage: {percent} % of the nodes, watched for {seconds}s"));
     }

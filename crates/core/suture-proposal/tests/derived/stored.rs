@@ -144,6 +144,16 @@ fn a_stored_update_names_the_release_of_each_ported_fix() {
 }
 
 #[test]
+fn a_stored_update_and_scan_keep_what_the_jvms_of_a_fleet_have() {
+    let read = |name| serde_json::from_slice::<serde_json::Value>(&stored(name)).unwrap();
+    let (update, scan) = (read("team/jar-update.json"), read("team/scan-with-classes.json"));
+    assert_eq!(serde_json::json!(serde_json::from_value::<Update>(update.clone()).unwrap()), update);
+    let scan: suture_fleet_api::scan::Scan = serde_json::from_value(scan).unwrap();
+    // Agents and servers of different releases must agree on it.
+    assert_eq!(scan.classes["0a1b"]["CVE-2099-0001"].key(), "497a680f8c3d4a6d");
+}
+
+#[test]
 fn a_stored_bundle_of_a_crate_names_aliases_raised_versions_and_what_it_introduces() {
     let Record { update, raised, .. } = Opened::read(&stored("team/crate.bundle")).unwrap().record;
     assert!(update.holes["CVE-2099-0001"].aliases.contains("RUSTSEC-2099-0001"));

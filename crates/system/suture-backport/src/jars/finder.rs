@@ -40,6 +40,8 @@ pub(super) struct Fix {
     /// The same with the commits that only the advisory's words have found.
     touched: Changes,
     pub(super) tests: Vec<Test>,
+    /// Why those of the newest release are not among them.
+    pub(super) untested: Option<String>,
     pub(super) missing: Vec<Missing>,
     pub(super) draft: Option<Take>,
     pub(super) is_misplaced: bool,
@@ -86,8 +88,18 @@ impl Finder {
     ) -> Result<(Fix, Vec<Changes>), BuildError> {
         let reference = tolerated(Reference::new(sources, &mut self.published, location))?;
         let (picked, known, touched, tests, missing, draft, is_misplaced) = Default::default();
-        let mut fix =
-            Fix { reference, picked, known, touched, tests, missing, draft, is_misplaced, joined: None };
+        let mut fix = Fix {
+            reference,
+            picked,
+            known,
+            touched,
+            tests,
+            missing,
+            draft,
+            is_misplaced,
+            untested: None,
+            joined: None,
+        };
         let port = match (&location.recipe, &location.release) {
             (Some(recipe), _) => Some(Port::new(sources)?.of_recipe(recipe, &mut self.git)),
             (None, Some(release)) => self.of_commits(&mut fix, location, release, sources)?,
@@ -97,7 +109,7 @@ impl Finder {
         let mut results = Vec::new();
         if let Some(port) = port.map(tolerated).transpose()? {
             if let Ok(port) = &port {
-                fix.tests = self.tests(port, location, sources)?;
+                (fix.tests, fix.untested) = self.tests(port, location, sources)?;
             }
             results.push(port.map(|port| port.changes));
             fix.picked = results[0].clone().unwrap_or_default();
@@ -135,22 +147,23 @@ impl Finder {
         Ok((fix, results.into_iter().flatten().filter(|changes| !changes.is_empty()).collect()))
     }
 
-    /// The tests of a port's commits, and those that their classes have gained up to the newest release of the line.
+    /// The tests of a port's commits, and those that their classes have gained up to the newest release of the line, or why those are missing.
     fn tests(
         &mut self,
         port: &Backport,
         location: &FixLocation,
         sources: &mut Sources,
-    ) -> Result<Vec<Test>, BuildError> {
+    ) -> Result<(Vec<Test>, Option<String>), BuildError> {
         let mut all: Vec<_> = port.tests.iter().flat_map(|file| self.add_suite(file, Role::Fix)).collect();
         let Some(repository) = port.repository.as_ref().filter(|_| !all.is_empty() && !location.is_probed)
         else {
-            return Ok(all);
+            return Ok((all, None));
         };
-        let newest = tolerated(sources.newest(location.release.as_ref().unwrap_or(&location.version)))?.ok();
+        let newest = tolerated(sources.newest(location.release.as_ref().unwrap_or(&location.version)))?
+            .map_err(|missing| missing.why);
         let files = newest.and_then(|newest| self.git.later_tests(repository, &newest, &port.tests));
         all.extend(files.iter().flatten().flat_map(|file| self.add_suite(file, Role::Later)));
-        Ok(all)
+        Ok((all, files.err()))
     }
 
     fn add_suite(&mut self, file: &TestFile, role: Role) -> Vec<Test> {

@@ -6,7 +6,7 @@ pub mod rebuild;
 pub(super) mod release;
 pub mod sources;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -186,6 +186,20 @@ impl Coordinates {
     pub fn missing(&self, to: &str, said: String) -> PackageError {
         PackageError::NoJar { jar: self.to_string(), to: to.to_owned(), said: with_repository(said) }
     }
+}
+
+/// The jars with these build-ids and coordinates. One is left out if it can't be fetched, or is published as another build.
+pub fn published_jars(names: &BTreeMap<String, String>) -> Vec<Vec<u8>> {
+    let wanted: Vec<_> =
+        names.iter().filter_map(|(build, name)| Some((build, Coordinates::parse(name)?))).collect();
+    let lists: Vec<_> = wanted.iter().map(|(_, name)| name.element(false)).collect();
+    let Some(place) = tempfile::tempdir().ok().filter(|_| !lists.is_empty()) else { return Vec::new() };
+    let read = |((build, name), directory): (&(&String, Coordinates), PathBuf)| {
+        let content = std::fs::read(directory.join(name.file())).ok()?;
+        let found = Jar::open(content.as_slice(), content.len() as u64).ok()?.build_id();
+        (found == **build).then_some(content)
+    };
+    wanted.iter().zip(copy_each(&lists, place.path()).unwrap_or_default()).filter_map(read).collect()
 }
 
 /// Adds the repository of the artifact that a message names, if it is known. That artifact may be a dependency.

@@ -10,6 +10,7 @@ use suture_proposal::update::FixStatus;
 use suture_proposal::upstream::{Confirmation, PortReview};
 use suture_search::{Obstacle, Refusal};
 
+use super::witnesses::needs_one_of;
 use super::{Built, Observer, Outcome, Ported, obstacles, rewrite};
 use crate::Failure;
 use crate::builds::failure;
@@ -190,13 +191,14 @@ impl Trials<'_> {
     }
 
     fn trial(&mut self, changes: &BTreeSet<usize>) -> Result<Trial<(Built, Pair)>, Failure> {
+        let unloaded = self.unloaded(changes);
         let options = changes.iter().flat_map(|change| self.fixes.options(*change)).cloned();
         let choices = match Choices::read(&Vec::from_iter(options.collect::<BTreeSet<_>>())) {
             Ok(choices) => {
                 let callees = changes.iter().filter_map(|change| self.waits.unredirected.get(change));
                 let callees: BTreeSet<_> = callees.flatten().cloned().collect();
                 // Only a JVM can tell whether it has loaded a class.
-                let on_load = choices.on_load || !self.witnesses.is_empty();
+                let on_load = choices.on_load || !self.witnesses.is_empty() || !unloaded.is_empty();
                 Choices { unredirected: callees.into_iter().collect(), on_load, ..choices }
             }
             Err(why) => return Ok(Trial::Failed(vec![Complaint::about("", why)])),
@@ -214,9 +216,13 @@ impl Trials<'_> {
             Complaint::of_report(&compared.report),
             self.lasting_waits(&compared.report, &settings.choices.brief),
         );
-        let complaints =
-            [refusals, self.old_state(&pair, &compared), waits, self.consensus_changes(&compared.report)]
-                .concat();
+        let complaints = [
+            refusals,
+            self.old_state(&pair, &compared, &unloaded),
+            waits,
+            self.consensus_changes(&compared.report),
+        ]
+        .concat();
         Ok(match compared.delta {
             _ if !complaints.is_empty() => Trial::Failed(complaints),
             None => Trial::Unchanged,
@@ -225,6 +231,15 @@ impl Trials<'_> {
                 pair,
             )),
         })
+    }
+
+    /// The classes of each fix in a trial that no JVM of the fleet has loaded. None stand for the whole jar.
+    fn unloaded(&mut self, changes: &BTreeSet<usize>) -> Vec<BTreeSet<String>> {
+        let fixes = self.fixes.search().choices(changes).into_keys();
+        fixes
+            .filter(|fix| self.fixes.locations()[*fix].is_unloaded)
+            .map(|fix| self.fixes.classes(fix))
+            .collect()
     }
 
     /// The changes with which a patched member may decide otherwise than the rest of its group.
@@ -246,7 +261,7 @@ impl Trials<'_> {
     }
 
     /// The changes that would keep the whole patch from protecting.
-    fn old_state(&self, pair: &Pair, compared: &Compared) -> Vec<Complaint> {
+    fn old_state(&self, pair: &Pair, compared: &Compared, unloaded: &[BTreeSet<String>]) -> Vec<Complaint> {
         if !suture_identify::is_jar(&pair.old) {
             return compared
                 .report
@@ -257,6 +272,7 @@ impl Trials<'_> {
         }
         let holding = compared.delta.iter().flat_map(|delta| obstacles(delta, self.witnesses));
         holding
+            .filter(|held| !unloaded.iter().any(|classes| needs_one_of(held, classes)))
             .map(|held| Complaint::about(&held.function, format!("`{}` {}", held.function, held.why)))
             .collect()
     }

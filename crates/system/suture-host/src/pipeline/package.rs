@@ -1,6 +1,7 @@
 //! Builds a package of the distribution, or fetches two versions of a published jar.
 
 use suture_backport::JarFixes;
+use suture_builder::maven::published_jars;
 use suture_builder::{
     BuildError, Coverage, Fix, Jars, Origins, PackageError, PackageOrder, Program, Release, Stage,
     build_package, package_series,
@@ -126,9 +127,9 @@ fn compiled_jar(
 ) -> Result<Outcome, Failure> {
     let (failed, settings) = (|error| failure(&error), &request.comparison);
     match (release, &package.fix) {
-        (Release::Maven(name, running), PackageFix::Advised { fixes, witnesses }) => {
-            let first = witnesses.first().copied();
-            let beside = Box::new(move || first.map(jvm::jar_contents).unwrap_or_default());
+        (Release::Maven(name, running), PackageFix::Advised { fixes, witnesses, beside }) => {
+            let (first, names) = (witnesses.first().copied(), beside.clone());
+            let beside = Box::new(move || first.map_or_else(|| published_jars(&names), jvm::jar_contents));
             let fixes = &mut JarFixes::fetch(name, running, beside, fixes, &mut |what| observer.step(what)).map_err(failed)?;
             let artifact = &fixes.path();
             observer.artifact(artifact)?;

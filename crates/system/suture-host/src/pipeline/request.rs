@@ -121,6 +121,8 @@ pub enum PackageFix {
         fixes: Vec<FixLocation>,
         /// The JVMs that each fix must protect.
         witnesses: Vec<i32>,
+        /// Without those, the coordinates of the jars that run beside it, by their build-ids.
+        beside: BTreeMap<String, String>,
     },
 }
 

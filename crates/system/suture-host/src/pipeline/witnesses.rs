@@ -1,7 +1,9 @@
 //! Asks running JVMs beforehand whether a delta would protect them, so that another fix can be tried.
 
+use std::collections::BTreeSet;
+
 use suture_delta::format;
-use suture_delta::jvm::{Condition, Fact};
+use suture_delta::jvm::{Classes, Condition, Fact};
 use suture_jvm::Jvm;
 
 /// The conditions of a delta that hold in these JVMs. Without an answer, each changed class counts as initialised.
@@ -19,4 +21,16 @@ pub fn obstacles(delta: &[u8], witnesses: &[i32]) -> Vec<Condition> {
     } else {
         answers.concat()
     }
+}
+
+/// The classes that a delta fixes when they load.
+pub fn fixed_on_load(delta: &[u8]) -> Vec<String> {
+    let Ok(delta) = format::read(delta) else { return Vec::new() };
+    delta.meta.kind.classes().into_iter().flat_map(Classes::on_load).map(str::to_owned).collect()
+}
+
+/// Whether a condition holds only in a JVM that has loaded one of these top-level classes. None stand for all.
+pub(super) fn needs_one_of(condition: &Condition, classes: &BTreeSet<String>) -> bool {
+    let [Fact::Initialised(class) | Fact::Loaded(class)] = &condition.facts[..] else { return false };
+    classes.is_empty() || classes.contains(suture_classes::outermost(&class.replace('.', "/")))
 }

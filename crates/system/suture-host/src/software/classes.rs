@@ -2,18 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
 use suture_classes::outermost;
+use suture_fleet_api::classes::VulnerableCode;
 use suture_jvm::Jvm;
-
-/// The code of one jar that has a vulnerability.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct VulnerableCode {
-    /// The build-id of the jar.
-    pub build: String,
-    /// Top-level classes, such as `org/example/Gate`, which stand for their nested ones too. Without any, it is the whole jar.
-    pub classes: BTreeSet<String>,
-}
 
 /// The top-level classes of one JVM.
 pub struct Classes {
@@ -22,13 +13,11 @@ pub struct Classes {
     jars: BTreeMap<String, BTreeSet<String>>,
 }
 
-impl VulnerableCode {
-    /// The copies in other jars of the classes that a JVM's patches for this jar replace.
-    pub fn shaded_copies(pid: i32, build: &str) -> Option<Self> {
-        let copies = Jvm::of(pid)?.shaded_copies(build);
-        let classes = copies.iter().map(|class| outermost(class).to_owned()).collect();
-        (!copies.is_empty()).then(|| Self { build: build.to_owned(), classes })
-    }
+/// The copies in other jars of the classes that a JVM's patches for this jar replace.
+pub fn shaded_copies(pid: i32, build: &str) -> Option<VulnerableCode> {
+    let copies = Jvm::of(pid)?.shaded_copies(build);
+    let classes = copies.iter().map(|class| outermost(class).to_owned()).collect();
+    (!copies.is_empty()).then(|| VulnerableCode { build: build.to_owned(), classes })
 }
 
 impl Classes {
@@ -40,6 +29,11 @@ impl Classes {
             jars.entry(jar.build_id).or_default().extend(classes.split_terminator(';').map(top));
         }
         Some(Self { loaded: jvm.loaded_classes().ok()?.iter().map(|class| top(class)).collect(), jars })
+    }
+
+    /// How many classes of its jars are loaded.
+    pub fn count(&self) -> usize {
+        self.jars.values().map(|all| all.intersection(&self.loaded).count()).sum()
     }
 
     /// Those classes of the code that are loaded. `None` if the JVM lacks the jar, or that has no classes.

@@ -1,15 +1,16 @@
 # Jars with Maven's records, and a daemon in Java.
 # shellcheck shell=bash
 
-# Usage: [MORE=FILE] java_jar ARTIFACT VERSION CLASS < SOURCE   Makes ARTIFACT-VERSION.jar of the group org.example.
+# Usage: [MORE=FILES] java_jar ARTIFACT VERSION CLASS < SOURCE   Makes ARTIFACT-VERSION.jar of the group org.example.
 java_jar() {
-  local tree record
+  local tree record more
   tree=$(mktemp -d)
   record=$tree/META-INF/maven/org.example/$1
   mkdir -p "$record"
   printf '%s\n' groupId=org.example "artifactId=$1" "version=$2" > "$record/pom.properties"
   cat > "$tree/$3.java"
-  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData -cp "$WORK/*" -d "$tree" "$tree/$3.java" ${MORE:+"$MORE"}
+  read -ra more <<< "${MORE:-}"
+  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData -cp "$WORK/*" -d "$tree" "$tree/$3.java" "${more[@]}"
   env -C "$tree" zip --quiet --recurse-paths "$WORK/$1-$2.jar" . --exclude '*.java'
 }
 
@@ -45,12 +46,14 @@ start_java() {
   start "${installed[0]}" -Xmx32m -XX:-UsePerfData "$@"
 }
 
-# Usage: [MORE=FILE] maven_release VERSION < SOURCE   Publishes `answer` with its sources, for a stand-in of Maven.
+# Usage: [MORE=FILES] maven_release VERSION < SOURCE   Publishes `answer` with its sources, for a stand-in of Maven.
 # There a range stands for the release before its end.
 maven_release() {
+  local more
+  read -ra more <<< "${MORE:-}"
   mkdir -p repository
   tee Answer.java | java_jar answer "$1" Answer
-  zip --quiet "repository/answer-$1-sources.jar" Answer.java ${MORE:+"$MORE"}
+  zip --quiet "repository/answer-$1-sources.jar" Answer.java "${more[@]}"
   cp "answer-$1.jar" repository
   cat > bin/mvn << END
 #!/bin/bash -e

@@ -40,3 +40,9 @@ exits 3 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s --json
 states open
 json '.updates[0].fates["CVE-2099-0001"].why | contains("AnswerTest.width passes before the port and fails after it")'
 answers old
+
+# Without that release's tag, the result says what was left out.
+git -C upstream tag --delete answer-1.0.2
+exits '[01]' suture fix "$PID" --advisories "$ADVISORIES" --yes --again --probation 1s --verbose
+prints "upstream's later tests gave no result"
+prints 'has no tag for 1.0.2'

@@ -22,6 +22,10 @@ fn plain(word: &str) -> &str {
 }
 
 impl Advice {
+    pub(super) fn with_idle_classes(self) -> Self {
+        Self { why: format!("its classes are not loaded; {}", self.why), ..self }
+    }
+
     pub(super) fn for_stale_patch(id: &str) -> Self {
         let why = "its advisory or its recipe has changed since its patch was made".to_owned();
         Self { why, since: None, next: format!("`suture propose {}`", plain(id)) }

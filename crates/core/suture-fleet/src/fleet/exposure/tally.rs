@@ -145,6 +145,8 @@ impl<'a> Tally<'a> {
                 }
                 let advice = (state == Protection::Exposed)
                     .then(|| self.advise(machine, group, verdict, class.is_covered));
+                let advice =
+                    advice.map(|own| if verdict.is_not_loaded { own.with_idle_classes() } else { own });
                 let why = (!class.is_fresh)
                     .then(|| machine.cloned.clone().unwrap_or_else(|| machine.silence().0.to_owned()));
                 let process = process(machine, Some(group), state, Some(&verdict.judged.file.build));
@@ -170,6 +172,9 @@ impl<'a> Tally<'a> {
             ScanVerdict::Open | ScanVerdict::Deferred => Protection::Exposed,
         };
         self.view.counts += (state, count);
+        if verdict.is_not_loaded {
+            *self.view.not_loaded.get_or_insert_default() += u64::from(count);
+        }
         Some(state)
     }
 

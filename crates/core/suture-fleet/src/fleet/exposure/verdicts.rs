@@ -40,6 +40,8 @@ pub(super) struct Verdict<'a> {
     pub(super) service: &'a Service,
     /// How a patched class has the fix.
     pub(super) protection: Protection,
+    /// Whether it is open only in classes that their JVMs have not loaded.
+    pub(super) is_not_loaded: bool,
 }
 
 /// All verdicts of a fleet.
@@ -147,6 +149,7 @@ impl<'a> Verdicts<'a> {
                     &group.fixes,
                     &group.builds,
                     machine.image(),
+                    fleet.unloaded_on(machine),
                 );
                 let index = *known.entry(key).or_insert_with(|| {
                     self.classes.push(Class {
@@ -175,7 +178,8 @@ impl<'a> Verdicts<'a> {
         bundled: &BTreeMap<&str, &Vulnerability<'_>>,
         index: usize,
     ) {
-        let group = self.classes[index].members[0].1;
+        let (machine, group) = self.classes[index].members[0];
+        let unloaded = fleet.unloaded_on(machine).filter(|keys| !keys.is_empty());
         let fixes = self.classes[index].applied.iter().filter_map(|bundle| fleet.fixes.get(bundle));
         let applied: Vec<_> = fixes.flat_map(|fix| &fix.parts).collect();
         for service in self.classes[index].services.clone() {
@@ -187,17 +191,31 @@ impl<'a> Verdicts<'a> {
                 protection.is_some() || self.is_absent(fleet, &file.build, id)
             };
             let assessment = scan.assess(service, &is_safe, fleet.now);
+            let is_idle = |build: &str, id: &str| {
+                let code = scan.classes.get(build).and_then(|jar| jar.get(id));
+                unloaded.zip(code).is_some_and(|(keys, code)| keys.contains(&code.key()))
+            };
+            let is_idle_in_all = |(id, judged): &(&&str, &Judged<'_>)| {
+                is_idle(&judged.file.build, id)
+                    && scan
+                        .open_jars(service, id, &is_safe)
+                        .is_some_and(|all| all.iter().all(|build| is_idle(build, id)))
+            };
+            let idle: BTreeSet<_> =
+                assessment.verdicts.iter().filter(is_idle_in_all).map(|(id, _)| *id).collect();
             for (id, mut judged) in assessment.verdicts {
                 let protection = scan.names(id).find_map(|name| protected.borrow().get(name).copied());
                 if judged.verdict == ScanVerdict::Patched && protection.is_none() {
                     judged.verdict = ScanVerdict::NotAffected(NOT_IN_BUILD.to_owned());
                 }
+                let is_not_loaded = judged.verdict == ScanVerdict::Open && idle.contains(id);
                 let classes = self.by_id.entry(id).or_default();
-                if classes.get(&index).is_none_or(|known| judged.verdict < known.judged.verdict) {
-                    classes.insert(
-                        index,
-                        Verdict { judged, service, protection: protection.unwrap_or_default() },
-                    );
+                let is_worse = |known: &Verdict<'_>| {
+                    (&judged.verdict, is_not_loaded) < (&known.judged.verdict, known.is_not_loaded)
+                };
+                if classes.get(&index).is_none_or(is_worse) {
+                    let protection = protection.unwrap_or_default();
+                    classes.insert(index, Verdict { judged, service, protection, is_not_loaded });
                 }
             }
             let class = &mut self.classes[index];
