@@ -33,13 +33,14 @@ use self::trees::{Edited, Trees};
 use crate::blame::{Complaint, Match, Place, failures};
 use crate::commits::Repositories;
 use crate::judge::{Doubt, Role, Source, Test};
-use crate::{FixState, Ports, Trial, reason};
+use crate::{Ports, Trial, reason};
 use suture_builder::BuildError;
 use suture_builder::ModuleFix;
 use suture_builder::Recipe;
 use suture_builder::go::modules::{STANDARD, named_in, spelt};
 use suture_builder::test_run::{Outcomes, not_run};
 use suture_builder::{Builds, Order, Pair};
+use suture_proposal::update::FixStatus;
 
 /// The fixes of one program.
 pub struct GoFixes<'a> {
@@ -62,7 +63,7 @@ pub struct GoFixes<'a> {
 /// What is known about one fix before any build.
 struct Fix {
     /// Its state, if that needs no build.
-    settled: Option<FixState>,
+    settled: Option<FixStatus>,
     /// The error says why it can't be compared with its release.
     reference: Result<Reference, String>,
     tests: Vec<Test>,
@@ -101,7 +102,7 @@ impl<'a> GoFixes<'a> {
                 on_step(&format!("fetching {module} {}", fix.version));
             }
             if fix.is_folded && trees.never_uses(&fix.functions) {
-                let (reference, settled) = (Err(String::new()), Some(FixState::Unused));
+                let (reference, settled) = (Err(String::new()), Some(FixStatus::NotInProgram));
                 known.push(Fix {
                     settled,
                     reference,
@@ -130,7 +131,7 @@ impl<'a> GoFixes<'a> {
                 candidates.iter().flatten().filter_map(|one| one.draft(&trees.running(&one.module).ok()?));
             tracing::debug!(fix = known.len(), fix.version, ?fix.packages, own = ?reference.as_ref().map(|found| reference::shown(&found.own)));
             known.push(Fix {
-                settled: candidates.as_ref().err().cloned().map(FixState::Refused),
+                settled: candidates.as_ref().err().cloned().map(FixStatus::Open),
                 reference: reference.map_err(|error| error.to_string()),
                 tests,
                 probe,
@@ -462,7 +463,7 @@ impl Ports for GoFixes<'_> {
             .mends_only_absent(&self.locations[fix], self.order.running.unwrap_or_default())
     }
 
-    fn states(&self) -> Vec<FixState> {
+    fn results(&self) -> Vec<Result<usize, FixStatus>> {
         let is_unlocated =
             |fix: &FixLocation| fix.packages.is_empty() && fix.commits.is_empty() && fix.recipe.is_none();
         // A larger candidate may be refused for another change than the fix.
@@ -471,17 +472,16 @@ impl Ports for GoFixes<'_> {
             all.sort_by_key(|(number, _)| self.candidates[*number].size());
             reason(&all.into_iter().map(|(_, refusal)| refusal).collect::<Vec<_>>())
         };
-        let searched = |fix| match self.search.result(fix).map_err(|_| why(fix)) {
-            Ok(change) => FixState::Accepted(change),
-            Err(why) if is_unlocated(&self.locations[fix]) => FixState::Refused(format!(
-                "{why} (its advisory names no package and no commit, so the whole release was tried)"
-            )),
-            Err(why) => FixState::Refused(why),
+        let open = |fix: usize| {
+            let whole = " (its advisory names no package and no commit, so the whole release was tried)";
+            FixStatus::Open(why(fix) + if is_unlocated(&self.locations[fix]) { whole } else { "" })
         };
         self.fixes
             .iter()
             .enumerate()
-            .map(|(fix, known)| known.settled.clone().unwrap_or_else(|| searched(fix)))
+            .map(|(fix, known)| {
+                known.settled.clone().map_or_else(|| self.search.result(fix).map_err(|_| open(fix)), Err)
+            })
             .collect()
     }
 }

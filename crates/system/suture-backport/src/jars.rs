@@ -28,7 +28,8 @@ use self::reference::Published;
 use crate::blame::{self, Complaint, Match, Place};
 use crate::judge::{Doubt, Source, Test};
 use crate::text::Merges;
-use crate::{FixState, Ports, Trial, reason};
+use crate::{Ports, Trial, reason};
+use suture_proposal::update::FixStatus;
 
 /// A change of the running source that may contain a whole fix.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -213,18 +214,17 @@ impl Ports for JarFixes {
         files.any(|file| report.changed.iter().any(|method| declares(file, &method.name)))
     }
 
-    fn states(&self) -> Vec<FixState> {
-        let state = |(fix, Fix { missing: reasons, .. }): (usize, &Fix)| match self.search.result(fix) {
-            Ok(change) => FixState::Accepted(change),
-            Err(all) if !all.is_empty() => FixState::Refused(reason(&all)),
-            Err(_) if reasons.is_empty() => {
-                FixState::Refused("no commit or single release is known to hold its fix".to_owned())
-            }
-            Err(_) => FixState::Refused(
-                reasons.iter().map(|missing| missing.why.as_str()).collect::<Vec<_>>().join("; and "),
-            ),
+    fn results(&self) -> Vec<Result<usize, FixStatus>> {
+        let result = |(fix, Fix { missing, .. }): (usize, &Fix)| {
+            self.search.result(fix).map_err(|all| {
+                FixStatus::Open(match (&all[..], &missing[..]) {
+                    ([], []) => "no commit or single release is known to hold its fix".to_owned(),
+                    ([], _) => missing.iter().map(|own| own.why.as_str()).collect::<Vec<_>>().join("; and "),
+                    _ => reason(&all),
+                })
+            })
         };
-        self.fixes.iter().enumerate().map(state).collect()
+        self.fixes.iter().enumerate().map(result).collect()
     }
 
     fn is_judged_first(&self) -> bool {

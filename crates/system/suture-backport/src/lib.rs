@@ -22,6 +22,7 @@ use std::time::Instant;
 use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::Take;
 use suture_delta::report::Report;
+use suture_proposal::update::FixStatus;
 use suture_search::{Refusal, Search};
 
 pub use self::blame::Complaint;
@@ -43,17 +44,6 @@ pub(crate) fn reason(refusals: &[&Refusal]) -> String {
         .map(|(_, one)| one.why.as_str())
         .collect::<Vec<_>>()
         .join("; and ")
-}
-
-/// What has become of one fix.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FixState {
-    /// The last trial that passed contains it, as the change with this number.
-    Accepted(usize),
-    /// No source file of the program mentions a vulnerable function.
-    Unused,
-    /// It can't go live, for this reason.
-    Refused(String),
 }
 
 /// The result of building or comparing a trial.
@@ -165,8 +155,8 @@ pub trait Ports {
     fn classes(&self, _fix: usize) -> BTreeSet<String> {
         BTreeSet::new()
     }
-    /// The state of each fix, after the last trial.
-    fn states(&self) -> Vec<FixState>;
+    /// For each fix, the change that the last accepted trial has for it, or else what has become of it.
+    fn results(&self) -> Vec<Result<usize, FixStatus>>;
     /// The smallest change of upstream that is known to contain a fix, as the start of a recipe.
     fn draft(&self, fix: usize) -> Option<Take>;
 }

@@ -65,7 +65,7 @@ pub(super) fn keep(link: &Link) {
             link.wait(Duration::from_hours(1), |shared| !shared.classes.is_empty() || !asked.is_empty());
         let units: Vec<_> = shared.units.iter().map(|(name, unit)| (name.clone(), groups(unit))).collect();
         asked.clone_from(&shared.classes);
- told.retain(|(name, _)| shared.units.contains_key(name));
+        told.retain(|(name, _)| shared.units.contains_key(name));
         drop(shared);
         let all = units.iter().flat_map(|(_, groups)| groups);
         let concerned = all.filter(|group| group.builds.iter().any(|build| asked.contains_key(build)));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use suture_backport::{Complaint, FixState, Judge, Ports, Trial};
+use suture_backport::{Complaint, Judge, Ports, Trial};
 use suture_builder::Pair;
 use suture_delta::report::{CriticalPath, LastingWait, Report};
 use suture_proposal::update::FixStatus;
@@ -81,29 +81,28 @@ impl Trials<'_> {
         let lacked: Vec<_> =
             parked.map(|(name, parts)| (name, self.fixes.lacked_in(&accepted, parts))).collect();
         let mut results = Vec::new();
-        for (fix, state) in self.fixes.states().into_iter().enumerate() {
-            let spares = |(_, changes): &&(_, BTreeSet<_>)| matches!(&state, FixState::Accepted(change) if !changes.contains(change));
+        for (fix, state) in self.fixes.results().into_iter().enumerate() {
+            let spares =
+                |(_, changes): &&(_, BTreeSet<_>)| matches!(&state, Ok(change) if !changes.contains(change));
             let unrelated = lacked.iter().filter(spares).map(|(name, _)| (*name).clone()).collect();
             let (mut draft, mut tests, mut review) = Default::default();
             let status = match (state, judge.findings.remove(&fix)) {
-                (FixState::Accepted(change), Some((confirmation, results)))
-                    if effective.contains(&change) =>
-                {
+                (Ok(change), Some((confirmation, results))) if effective.contains(&change) => {
                     let later = self.fixes.later_changes(fix, &accepted);
                     (tests, review) = (results, Some(PortReview::new(confirmation, later)));
                     FixStatus::Live
                 }
-                (FixState::Accepted(change), Some((Confirmation::SameCode | Confirmation::Test(_), _)))
+                (Ok(change), Some((Confirmation::SameCode | Confirmation::Test(_), _)))
                     if idle.contains(&change) && self.fixes.mends_only_absent(fix, change) =>
                 {
                     FixStatus::NotInProgram
                 }
-                (FixState::Accepted(_), _) => FixStatus::Open(UNCHANGED.to_owned()),
-                (FixState::Unused, _) => FixStatus::NotInProgram,
-                (FixState::Refused(why), _) => {
+                (Ok(_), _) => FixStatus::Open(UNCHANGED.to_owned()),
+                (Err(status @ FixStatus::Open(_)), _) => {
                     (draft, review) = (self.fixes.draft(fix), self.unconfirmed(fix));
-                    FixStatus::Open(why)
+                    status
                 }
+                (Err(status), _) => status,
             };
             let may_be_transient = matches!(status, FixStatus::Open(_))
                 && (had_transient_failure || self.fixes.lacks_source(fix));
