@@ -38,7 +38,7 @@ pub enum Confirmation {
     Test(String),
     /// Suture ships a probe that fails without the port, and passes with it.
     Probe,
-    /// Its shipped recipe has passed its probe on one version. Nothing has run on this port.
+    /// Its shipped recipe has passed its probe on one version. No test confirms this port.
     Recipe,
     /// Nothing does. The text names what differs from the fixed release.
     Unconfirmed(String),
@@ -96,7 +96,7 @@ impl PortReview {
             Confirmation::Test(name) => format!("confirmed: upstream's {name} passes only with this fix"),
             Confirmation::Probe => "confirmed: a shipped probe passes only with this fix".to_owned(),
             Confirmation::Recipe => {
-                "not tested here: its shipped recipe has passed a probe on one version".to_owned()
+                "not confirmed here, but its shipped recipe has passed a probe on one version".to_owned()
             }
             Confirmation::Unconfirmed(why) => format!("UNCONFIRMED: {why}"),
         };

@@ -122,7 +122,7 @@ impl<'a> GoFixes<'a> {
             };
             let tests = reference
                 .iter()
-                .filter(|reference| !fix.is_probed && !is_idle(reference))
+                .filter(|reference| !is_idle(reference))
                 .flat_map(|reference| suites.find(&mut trees, reference, fix, &tests))
                 .flatten()
                 .collect();

@@ -252,13 +252,9 @@ impl Check<'_> {
                 || self.having(&Passed, tests.clone(), &Source::Trial(Set::new()))?.len() < tests.len()))
     }
 
-    fn all_tests(&self, fix: usize) -> &[Test] {
-        if self.ports.locations()[fix].is_probed { &[] } else { self.ports.tests(fix) }
-    }
-
     fn tests(&self, fix: usize, with_later: bool) -> Vec<Test> {
         let (later, own): (Vec<_>, Vec<_>) =
-            self.all_tests(fix).iter().partition(|test| test.role == Role::Later);
+            self.ports.tests(fix).iter().partition(|test| test.role == Role::Later);
         let later = later.into_iter().take(LATER_TESTS_MAX).filter(|_| with_later);
         own.into_iter().take(TESTS_MAX).chain(later).cloned().collect()
     }
@@ -330,7 +326,9 @@ impl Check<'_> {
         let (tests, ported) = (self.tests(fix, false), Source::Trial(self.trial.clone()));
         let (without, running) = (Source::TrialWithout(self.trial.clone(), fix), Source::Trial(Set::new()));
         let passed = self.having(&Passed, tests.clone(), &ported)?;
-        let failed = self.having(&Failed, passed.clone(), &without)?;
+        // A shipped recipe has its evidence, and each fix would take another build.
+        let wanted = if self.ports.locations()[fix].is_probed { Vec::new() } else { passed.clone() };
+        let failed = self.having(&Failed, wanted, &without)?;
         // Taking out a part of a change may break what the running version does right.
         let idle = if doubt.is_some() { self.having(&Passed, failed, &running)? } else { Vec::new() };
         let result = |test: &Test| {
@@ -341,7 +339,7 @@ impl Check<'_> {
         let mut results: Vec<_> = tests.iter().map(result).collect();
         results.sort_by(|one, other| one.name.cmp(&other.name));
         let skipped =
-            self.all_tests(fix).iter().filter(|test| test.role != Role::Later).count() - tests.len();
+            self.ports.tests(fix).iter().filter(|test| test.role != Role::Later).count() - tests.len();
         let omitted = (skipped > 0)
             .then(|| (counted(skipped, "other test"), format!("only {TESTS_MAX} tests of a fix are run")));
         let later =
@@ -351,8 +349,8 @@ impl Check<'_> {
         }
         let (confirmation, refusal) = match (doubt, results.iter().find(|test| test.is_evidence())) {
             (None, _) => (Confirmation::SameCode, None),
-            _ if self.ports.locations()[fix].is_probed => (Confirmation::Recipe, None),
             (Some(doubt), Some(test)) if doubt.is_testable => (Confirmation::Test(test.name.clone()), None),
+            _ if self.ports.locations()[fix].is_probed => (Confirmation::Recipe, None),
             (Some(doubt), _) => (Confirmation::Unconfirmed(doubt.why.clone()), Some(unconfirmed(&doubt))),
         };
         self.judge.findings.insert(fix, (confirmation, results));

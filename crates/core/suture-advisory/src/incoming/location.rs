@@ -49,7 +49,7 @@ pub struct FixLocation {
     /// The recipe for the running version. It takes the place of all other sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<Recipe>,
-    /// Whether that recipe has passed its probe before it was shipped. Upstream's tests, which may take minutes, are then skipped.
+    /// Whether that recipe has passed its probe before it was shipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_probed: bool,
     /// A test that Suture ships for this vulnerability of Go's standard library.

@@ -155,8 +155,7 @@ impl Finder {
         sources: &mut Sources,
     ) -> Result<(Vec<Test>, Option<String>), BuildError> {
         let mut all: Vec<_> = port.tests.iter().flat_map(|file| self.add_suite(file, Role::Fix)).collect();
-        let Some(repository) = port.repository.as_ref().filter(|_| !all.is_empty() && !location.is_probed)
-        else {
+        let Some(repository) = port.repository.as_ref().filter(|_| !all.is_empty()) else {
             return Ok((all, None));
         };
         let newest = tolerated(sources.newest(location.release.as_ref().unwrap_or(&location.version)))?
