@@ -58,6 +58,7 @@ fn a_stored_update_its_bundle_and_a_delta_of_schema_9_open() {
         assert!(done(&here, arguments).contains("build ed176be0abcb → 42b6dc2939a0"));
     }
     assert!(done(&here, &["inspect", "jars.update"]).contains("new gate-1.0.0.jar 1.0.1"));
+    assert!(done(&here, &["inspect", "rpms.update"]).contains("new gate 1:1.1-1"));
     assert!(done(&here, &["bundle", "verify", "service.bundle"]).contains("the full update can be used"));
     let delta: serde_json::Value =
         serde_json::from_str(&done(&here, &["--json", "inspect", "converted.delta"])).unwrap();
