@@ -133,6 +133,8 @@ pub enum Stage {
     Preparing,
     /// Building a package as it was shipped.
     BuildingTwin,
+    /// Building it again, with the versions of libraries that the shipped program names.
+    AdoptingVersions,
     /// Fetching the record of a package's build, because the twin differs.
     FetchingHistory,
     /// Downloading two published versions of a jar.
@@ -152,6 +154,7 @@ impl std::fmt::Display for Stage {
             Self::Preparing => "getting the source of the package and what its build needs",
             Self::FetchingHistory => "fetching the record of its build, because the rebuild differs",
             Self::BuildingTwin => "building the package as it was shipped",
+            Self::AdoptingVersions => "building it again, with the library versions that the program names",
             Self::FetchingJars => "fetching both versions of the jar",
             Self::Copying => "copying the source tree",
             Self::BuildingOld => "building without the fix",

@@ -20,6 +20,7 @@ pub mod maven;
 mod program;
 mod proof;
 mod root;
+mod stamps;
 pub(crate) mod tool;
 
 use std::path::{Path, PathBuf};
@@ -222,14 +223,28 @@ impl<'a> Job<'a> {
     /// The proven twin, with the build-id of the shipped program.
     fn twin(&self, on_stage: &mut dyn FnMut(Stage)) -> Result<Vec<u8>, BuildError> {
         let Self { watch, order, distribution, package, root } = self;
-        let built = Built::as_shipped(root);
-        if !built.exists() {
-            on_stage(Stage::BuildingTwin);
-            distribution.unpack(watch, root, package)?;
-            built.fill(|into| distribution.build(watch, root, Pass::Old, order.timeout, into))?;
+        let mut build = |stage| {
+            let built = Built::as_shipped(root);
+            if !built.exists() {
+                on_stage(stage);
+                distribution.unpack(watch, root, package)?;
+                built.fill(|into| distribution.build(watch, root, Pass::Old, order.timeout, into))?;
+            }
+            built.read(&package.name, &order.program.file)
+        };
+        let prove = |made: &[u8]| {
+            proof::proven(order.program, made, order.accepted, package, distribution.substitutes(root))
+        };
+        let made = build(Stage::BuildingTwin)?;
+        let result = prove(&made);
+        let adopt = || {
+            stamps::adopt(root, &made, &order.program.content)
+                .map_err(BuildError::doing("adjusting the headers of the build root"))
+        };
+        if matches!(result, Err(BuildError::Package(PackageError::NoTwin(_)))) && adopt()? {
+            return prove(&build(Stage::AdoptingVersions)?);
         }
-        let made = built.read(&package.name, &order.program.file)?;
-        proof::proven(order.program, &made, order.accepted, package, distribution.substitutes(root))
+        result
     }
 
     fn pair(&self, change: &Change, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {

@@ -61,6 +61,7 @@ scenarios! {
     fix_jar_siblings
     fix_jar_unaided
     fix_jar_dependency
+    fix_library_version
     fix_moved_archive
     fix_one_daemon
     fix_outside_the_jar
