@@ -91,10 +91,26 @@ fn data_that_has_moved_is_no_difference() {
         static int *volatile pointer = &own;
         __attribute__((noinline)) int sum(int x) { return first[0] + second[0] + *pointer + own + x + BY; }
         int main(int argc, char **argv) { own += argc; return printf("%d\n", sum(argc)) < 0; }"#;
+    is_laid_out_again(LIBRARY, PROGRAM);
+}
+
+/// The constants before the copy move by another distance than the copy, and those behind it stay.
+#[test]
+fn constants_around_a_moved_copy_are_no_difference() {
+    const PROGRAM: &str = r#"
+        #include <stdio.h>
+        extern const int any[4];
+        const char *const names[6] __attribute__((aligned(32))) = {"a", "b", "c", "d", "e", "f"};
+        int (*const later[4])(const char *) __attribute__((aligned(32))) = {puts, remove};
+        int main(int argc, char **argv) { return later[argc](names[any[argc] + BY]); }"#;
+    is_laid_out_again("const int any[4] __attribute__((aligned(ALIGN > 16 ? 32 : 16))) = {2};", PROGRAM);
+}
+
+fn is_laid_out_again(library: &str, program: &str) {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
-    std::fs::write(here.join("library.c"), LIBRARY).unwrap();
-    std::fs::write(here.join("program.c"), PROGRAM).unwrap();
+    std::fs::write(here.join("library.c"), library).unwrap();
+    std::fs::write(here.join("program.c"), program).unwrap();
     let build = |name: &str, align: &str, by: &str| {
         run(here, "gcc", &["-shared", "-fPIC", align, "library.c", "-o", "liblibrary.so"]);
         let options = ["-O2", "-g", "-pie", "-fPIE", "-Wl,--build-id,--emit-relocs", by, "-o", name];

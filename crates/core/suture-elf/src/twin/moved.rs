@@ -22,6 +22,11 @@ type Header = SectionHeader64<LE>;
 /// The twin's file with the layout of `shipped`. `None` if more than the addresses of data differ.
 pub fn laid_out_as(shipped: &Build<'_>, twin: &Build<'_>, file: &[u8]) -> Option<Vec<u8>> {
     let address_map = AddressMap::new(shipped, twin)?;
+    moved(shipped, twin, file, &address_map)
+        .or_else(|| moved(shipped, twin, file, &address_map.realigned(shipped, twin)?))
+}
+
+fn moved(shipped: &Build<'_>, twin: &Build<'_>, file: &[u8], address_map: &AddressMap) -> Option<Vec<u8>> {
     let mut new = file.to_vec();
     for section in loaded(twin) {
         let wanted = shipped.section(section.name)?;
@@ -90,6 +95,27 @@ impl AddressMap {
         let end = loaded(twin).map(|section| section.address.saturating_add(section.size)).max()?;
         let image = *moved.first_key_value()?.0..end;
         Some(Self { moved, image })
+    }
+
+    /// The data behind the last exported object of a section has its own alignment, so it may move as the end of the section does.
+    fn realigned(mut self, shipped: &Build<'_>, twin: &Build<'_>) -> Option<Self> {
+        for section in loaded(twin).filter(|section| section.is_writable()) {
+            let wanted = shipped.section(section.name)?;
+            let by = wanted
+                .address
+                .wrapping_add(wanted.size)
+                .wrapping_sub(section.address.wrapping_add(section.size));
+            let objects = twin
+                .dynamic_symbols()
+                .iter()
+                .filter(|own| own.kind == SymbolKind::Object && section.contains(own.address));
+            let end = objects
+                .map(|own| own.address.saturating_add(own.size))
+                .max()
+                .filter(|end| section.contains(*end));
+            self.moved.extend(end.map(|end| (end, end.wrapping_add(by))));
+        }
+        Some(self)
     }
 
     /// The address that an address of the twin has in the shipped build.
