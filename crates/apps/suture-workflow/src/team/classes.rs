@@ -7,7 +7,8 @@ use suture_fleet_api::classes::VulnerableJar;
 use suture_fleet_api::scan::Impact;
 use suture_fleet_api::software::{Ecosystem, LoadedFile, SoftwareView};
 use suture_fleet_api::view::FleetView;
-use suture_proposal::update::Update;
+use suture_proposal::bundle::Record;
+use suture_proposal::update::{FixStatus, Update};
 
 use super::propose::{Needs, standing};
 use crate::patches::Sources;
@@ -40,7 +41,13 @@ pub(super) fn unpatched(
 }
 
 /// Gives each jar the others of its daemons, and marks the fixes whose classes no JVM has loaded.
-pub(super) fn describe_jvms(update: &mut Update, software: &SoftwareView, sources: &Sources) {
+/// A patch must keep the fixes of the `earlier` ones that it replaces, about whose classes the nodes are no longer asked.
+pub(super) fn describe_jvms(
+    update: &mut Update,
+    software: &SoftwareView,
+    earlier: &[Record],
+    sources: &Sources,
+) {
     let known = [update.clone()];
     for target in update.targets.iter_mut().filter(|target| target.is_jar()) {
         let services = software.services.iter().map(|view| &view.service).filter(|own| target.is_in(own));
@@ -51,7 +58,11 @@ pub(super) fn describe_jvms(update: &mut Update, software: &SoftwareView, source
         target.beside = services.flat_map(|service| &service.files).filter_map(name).collect();
         for (id, fix) in target.steps.iter_mut().flat_map(|step| &mut step.fixes) {
             let code = vulnerable_code(Some(sources), (&target.build, id), &known);
-            fix.is_unloaded = software.unloaded.contains(&code.key());
+            let was_unloaded = |Record { update, fates, .. }: &Record| {
+                let mut fixes = update.steps_of(&target.build).filter_map(|step| step.fixes.get(id));
+                fates.get(id) == Some(&FixStatus::Live) && fixes.any(|fix| fix.is_unloaded)
+            };
+            fix.is_unloaded = software.unloaded.contains(&code.key()) || earlier.iter().any(was_unloaded);
         }
     }
 }

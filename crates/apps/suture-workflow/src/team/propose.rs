@@ -307,8 +307,12 @@ impl Member<'_> {
                 }
             }
         }
-        for update in &mut updates {
-            super::classes::describe_jvms(update, &software, &terms.sources);
+        for update in updates.iter_mut().filter(|update| update.is_of_maven()) {
+            let known =
+                standing(&fleet).filter(|known| !terms.again && !known.builds.is_disjoint(&update.builds()));
+            let earlier: Vec<_> =
+                known.flat_map(|known| self.opened(&known.name)).map(|own| own.record).collect();
+            super::classes::describe_jvms(update, &software, &earlier, &terms.sources);
         }
         scan.stale = self.stale_patches(&updates, &fleet, &terms.sources);
         let offered = updates.clone();

@@ -2,17 +2,21 @@
 # A fleet knows which vulnerable classes are not loaded. `propose` fixes them on load, and compiles with the daemon's other jars.
 . "$(dirname "$0")/../machine.sh"
 
-# Usage: release VERSION SCRIPT_FIELD SCRIPT_TEXT EXPORT_METHOD   No POM names the jar with `Words`.
+# Usage: [IDLE=ANSWER] release VERSION SCRIPT_FIELD SCRIPT_TEXT EXPORT_METHOD   No POM names the jar with `Words`.
 release() {
   echo "class Script { String $2 = Words.quoted(\"$3\"); static String run() { return new Script().$2; } }" > Script.java
   echo "public class Export { public static void $4() {} }" > Export.java
   MORE='Script.java Export.java' maven_release "$1" << END
 public class Answer {
   public static String text() {
-    return new java.io.File("$WORK/load").exists() ? Script.run().concat(Export.class.getName()) : "idle";
+    return new java.io.File("$WORK/load").exists() ? Script.run().concat(Export.class.getName()) : "${IDLE:-idle}";
   }
 }
 END
+  # Several jars are fetched as the modules of one project.
+  mv bin/mvn bin/mvn-module
+  # shellcheck disable=SC2016
+  printf '%s\n' '#!/bin/bash' '[ -e list0 ] || exec mvn-module "$@"' 'for list in list*; do env -C "$list" mvn-module "$@"; done; true' | install /dev/stdin bin/mvn
 }
 closes() { json "[.proposals[] | select(.progress.ready?) | .closed[][-1:]] | join(\" \") == \"$*\""; }
 # Usage: is_open ID WORDS
@@ -28,9 +32,6 @@ cp words-1.0.0.jar repository
 release 1.0.1 escaped new run
 # No patch can remove a public method.
 release 1.0.2 escaped new check
-mv bin/mvn bin/mvn-module
-# shellcheck disable=SC2016
-printf '%s\n' '#!/bin/bash' '[ -e list0 ] || exec mvn-module "$@"' 'for list in list*; do env -C "$list" mvn-module "$@"; done; true' | install /dev/stdin bin/mvn
 advisory CVE-2099-0001 Maven org.example:answer 0 1.0.1
 advisory CVE-2099-0002 Maven org.example:answer 0 1.0.2
 start_java -cp "$WORK/lib/*" Server
@@ -52,8 +53,15 @@ eventually is_open CVE-2099-0002 ' but not loaded'
 exits 0 suture agent status
 omits alarm
 
+# The next patch of the jar keeps that fix.
+IDLE=quiet release 1.0.3 escaped new check
+advisory CVE-2099-0003 Maven org.example:answer 0 1.0.3
+exits 3 suture propose answer --plan plan.toml --json
+closes 1 3
+
 touch load
 answers 'new Export'
 eventually has_alarm
+has_alarm
 omits CVE-2099-0001
 eventually is_open CVE-2099-0002 ''
