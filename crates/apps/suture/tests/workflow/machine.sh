@@ -2,7 +2,7 @@
 # Usage: SUTURE=target/debug/suture bash scenarios/NAME.sh
 #
 # The machine has its own processes, mounts, host name and loopback, and no other network. Its changes to /etc, /opt,
-# /usr and /var vanish with it. The scenario runs in $WORK, and fails with its first failing command.
+# /tmp, /usr and /var vanish with it. The scenario runs in $WORK, and fails with its first failing command.
 # This file has the assertions. The files in machine/ provide packages, programs, advisories and a team.
 # shellcheck shell=bash disable=SC2034
 set -Eeuo pipefail
@@ -74,6 +74,18 @@ answers() {
   [ "$line" = "$1" ] || fail "the daemon answers \`$line\`, not \`$1\`"
 }
 
+# A JVM's socket in /tmp is named after its pid, which a JVM of another machine may have too.
+# The directories that the environment or this script's path lead into stay visible.
+isolate_tmp() {
+  local directory
+  mount -t tmpfs -o mode=1777 tmpfs "$WORK"
+  while read -r directory; do
+    [ ! -d "$directory" ] || [ "$directory" = "$WORK" ] || mount --rbind --mkdir "$directory" "$WORK/${directory#/tmp/}"
+  done < <({ env && echo "=$0"; } | tr '=:' '\n' | grep -oE '^/tmp/[^/]+' | sort -u)
+  mount --no-mtab --move "$WORK" /tmp
+  mkdir "$WORK"
+}
+
 isolate_files() {
   local directory layer
   mount -t tmpfs -o mode=755 tmpfs "$WORK"
@@ -101,6 +113,7 @@ isolate_environment() {
 }
 
 umask 022
+isolate_tmp
 isolate_files
 isolate_environment
 ip link set lo up
