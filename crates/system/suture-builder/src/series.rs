@@ -85,6 +85,22 @@ impl Patch {
         Ok(Self { name, cves, text, files: BTreeSet::new() })
     }
 
+    /// Whether an item of a changelog is its subject, followed by nothing but CVEs. A longer one may describe further patches.
+    fn is_titled(&self, item: &str) -> bool {
+        let text = String::from_utf8_lossy(&self.text).replace("\n ", " ");
+        let Some(subject) = text.lines().find_map(|line| line.strip_prefix("Subject:")) else { return false };
+        let subject = subject
+            .trim_start()
+            .strip_prefix('[')
+            .and_then(|rest| Some(rest.split_once(']')?.1))
+            .unwrap_or(subject);
+        // The last item of an entry ends at the signature.
+        let mut words = item.split("\n\n").next().unwrap_or_default().split_whitespace();
+        !subject.trim().is_empty()
+            && subject.split_whitespace().all(|word| words.next() == Some(word))
+            && words.all(|word| !cves(word).is_empty())
+    }
+
     /// Most diffs have one directory too many before each name.
     fn find_files(&mut self, tree: &Path) {
         let text = String::from_utf8_lossy(&self.text);
@@ -205,8 +221,8 @@ impl Series {
             // A description may name an older CVE, whose fix it repairs.
             patch.cves.retain(|id| self.named.is_empty() || self.named.contains(id));
             if patch.cves.is_empty() {
-                patch.cves =
-                    news.split("\n  * ").filter(|item| item.contains(&patch.name)).flat_map(cves).collect();
+                let is_meant = |item: &&str| item.contains(&patch.name) || patch.is_titled(item);
+                patch.cves = news.split("\n  * ").filter(is_meant).flat_map(cves).collect();
             }
         }
         self

@@ -148,6 +148,22 @@ mod tests {
     }
 
     #[test]
+    fn a_patch_gets_the_cves_behind_its_subject() {
+        let entry = "web (1.0-2) stable; urgency=high\n\n  * BUG: check a length (CVE-2026-0001), and a type\n  \
+                     * BUG: close a\n    stream (CVE-2026-0002)\n\n -- Test <test@example.org>\n\n";
+        let patches = [
+            ("first", "Subject: [PATCH] BUG: check a length\n"),
+            ("second", "Subject: [PATCH 2/3] BUG: close\n a stream\n"),
+            ("third", "Subject: [PATCH]\n"),
+        ];
+        let (old, new) = (tree(OLD, &[]), tree(&format!("{entry}{OLD}"), &patches));
+        let found = series((old.path(), &package("1.0-1")), (new.path(), &package("1.0-2"))).unwrap();
+        let ids: Vec<_> =
+            found.patches.iter().map(|patch| Vec::from_iter(patch.cves.clone()).concat()).collect();
+        assert_eq!(ids, ["", "CVE-2026-0002", ""]);
+    }
+
+    #[test]
     fn an_old_patch_may_get_another_text_but_no_other_effect() {
         let old = tree(OLD, &[("old", "")]);
         let new = tree(OLD, &[("old", "Subject: rewritten"), ("CVE-2026-0001", "")]);
