@@ -44,6 +44,8 @@ use suture_text::page::Look;
 /// # Panics
 /// If an accepted advisory does not round-trip, or an error has no location.
 pub fn advisory_read(file: &[u8]) {
+    let tracked = suture_advisory::incoming::tracker::fixes(&String::from_utf8_lossy(file), &|_| true);
+    assert!(tracked.values().flatten().all(|commit| commit.repository.starts_with("https://")));
     let _ = suture_advisory::incoming::Header::read(file).map(|header| header.matches_nothing());
     for package in Published::read(&String::from_utf8_lossy(file)).into_iter().flat_map(|own| own.packages) {
         if let Ok(Standing::FixedIn(to)) = package.standing("1.2.3") {

@@ -7,6 +7,7 @@
 //!
 //! Each component ends as findings from fresh data, or as a gap.
 
+mod commits;
 mod download;
 mod exploited;
 mod feeds;
@@ -167,6 +168,9 @@ impl Scanner {
         let advisories = feeds.rated(&ids);
         scan.vulnerabilities = ids.into_iter().map(|id| (id.clone(), advisories.vulnerability(id))).collect();
         let mut updates = updates.finish(&advisories);
+        if commits::are_wanted(&updates) {
+            commits::add(&mut updates, &feeds.tracker_lists(data, progress), &advisories, progress);
+        }
         for update in &mut updates {
             update.take_unconfirmed(&sources.unconfirmed);
         }

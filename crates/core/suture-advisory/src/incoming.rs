@@ -7,6 +7,7 @@ mod link;
 mod location;
 mod order;
 mod osv;
+pub mod tracker;
 pub mod words;
 
 use std::collections::BTreeSet;

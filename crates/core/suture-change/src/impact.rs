@@ -154,6 +154,17 @@ impl<'d> CallGraph<'d> {
         })
     }
 
+    /// The demangled names of the functions with a chosen name, and of all that they call.
+    pub fn called_from(&self, is_chosen: &dyn Fn(&str) -> bool) -> Vec<String> {
+        let chosen = self.functions().filter(|(_, name, _)| is_chosen(&names::demangle(name)));
+        let called: HashSet<_> =
+            chosen.flat_map(|(function, ..)| self.walk_down(function).reached().to_vec()).collect();
+        self.functions()
+            .filter(|(own, ..)| called.contains(own))
+            .map(|(_, name, _)| names::demangle(name))
+            .collect()
+    }
+
     /// Whether a pointer may lead to the function at `address`.
     pub fn is_address_taken(&self, address: u64) -> bool {
         let function = self.at(address).and_then(|function| self.functions.get(function as usize));

@@ -98,12 +98,16 @@ fn builds(Opened { record: Record { update, accepted, fates, .. }, diff, .. }: &
             format!("{} {} to {}, for {}", step.from.name, step.from.version, step.to.as_ref()?, target.path),
         ))
     });
-    let live = update
-        .steps()
-        .flat_map(|step| &step.fixes)
-        .filter(|(id, _)| fates.get(*id) == Some(&FixStatus::Live));
+    let live = || {
+        update.steps().flat_map(|step| &step.fixes).filter(|(id, _)| fates.get(*id) == Some(&FixStatus::Live))
+    };
+    let tracked = live().filter(|(_, fix)| !fix.tracked.is_empty()).map(|(id, fix)| {
+        let commits: Vec<_> = fix.tracked.iter().map(ToString::to_string).collect();
+        (Assumed, format!("Debian's tracker gives {} as the fix of {id}", commits.join(" and ")))
+    });
     steps
-        .chain(live.filter_map(|(id, fix)| Some(recipe(id, fix.recipe.as_ref()?))).flatten())
+        .chain(tracked)
+        .chain(live().filter_map(|(id, fix)| Some(recipe(id, fix.recipe.as_ref()?))).flatten())
         .chain(accepted.iter().map(|name| {
             (Basis::Answered, format!("the twin may differ from the shipped program in `{name}`"))
         }))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use suture_advisory::incoming::FixLocation;
+use suture_advisory::incoming::{FixLink, FixLocation};
 use suture_advisory::recipe::Recipe;
 use suture_bundle::Digest;
 use suture_fleet_api::proposal::plain;
@@ -266,6 +266,13 @@ impl Step {
         matches!(self.from.ecosystem, Ecosystem::Go | Ecosystem::Maven) && !self.fixes.is_empty()
     }
 
+    /// Whether it takes a package of Debian to another release of upstream.
+    pub fn is_new_release(&self) -> bool {
+        let upstream = |version: &'_ str| version.rsplit_once('-').map_or(version, |(own, _)| own).to_owned();
+        self.from.ecosystem == Ecosystem::Debian
+            && self.to.as_ref().is_some_and(|to| upstream(to) != upstream(&self.from.version))
+    }
+
     /// The recipe for one of its vulnerabilities.
     pub fn recipe(&self, id: &str) -> Option<&Recipe> {
         self.fixes.get(id)?.recipe.as_ref()
@@ -273,11 +280,13 @@ impl Step {
 
     /// What the port of one of its vulnerabilities is made from, if it takes no whole release.
     pub fn inputs(&self, id: &str) -> Option<PortInputs> {
-        let fix = self.fixes.get(id).filter(|_| self.is_ported())?;
+        let fix = self.fixes.get(id).filter(|_| self.is_ported() || self.is_new_release())?;
         let recipe = fix.recipe.as_ref().map(|recipe| {
             (&recipe.takes, &recipe.edits, &recipe.options, recipe.hook(), recipe.needs_restart.is_some())
         });
-        let advisory = recipe.is_none().then_some((&fix.packages, &fix.functions, &fix.commits));
+        let links: Vec<_> =
+            fix.commits.iter().cloned().chain(fix.tracked.iter().cloned().map(FixLink::Commit)).collect();
+        let advisory = recipe.is_none().then_some((&fix.packages, &fix.functions, links));
         let [advisory, recipe] = [serde_json::json!(advisory), serde_json::json!(recipe)]
             .map(|value| Digest::of(value.to_string().as_bytes()).to_string());
         Some(PortInputs { advisory, recipe })

@@ -27,6 +27,8 @@ const ASIDE: [&str; 8] =
 pub(crate) struct Fetched {
     /// Its changes against its first parent, without documents and the data of tests.
     pub(super) changes: Changes,
+    /// The first line of its message.
+    pub(super) subject: String,
     /// A zip archive of the directories in which it changes Java tests, for their helpers and resources.
     test_directories: Option<Rc<[u8]>>,
 }
@@ -251,7 +253,8 @@ fn fetch(git: &Git, Commit { repository, hash, .. }: &Commit) -> Result<Fetched,
             changes.insert(path.into(), [old?, new?]);
         }
     }
-    Ok(Fetched { test_directories: test_directories(git, hash, changes.keys()), changes })
+    let subject = git.text(&["log", "-1", "--no-show-signature", "--format=%s", hash])?;
+    Ok(Fetched { test_directories: test_directories(git, hash, changes.keys()), subject, changes })
 }
 
 /// A zip archive of the directories of Java tests that have these files. Without it, only tests that need no helper compile.

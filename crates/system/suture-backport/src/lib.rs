@@ -13,6 +13,7 @@ mod git;
 mod go;
 mod jars;
 mod judge;
+mod packages;
 mod port;
 mod text;
 
@@ -30,6 +31,7 @@ pub use self::go::GoFixes;
 pub use self::jars::JarFixes;
 pub use self::judge::Judge;
 use self::judge::{Doubt, Source, Test};
+pub use self::packages::PackageCommits;
 use suture_builder::test_run::Outcomes;
 use suture_builder::{BuildError, ModuleFix, Pair};
 

@@ -1,9 +1,10 @@
 //! A series of patches, such as a security update, and the fix that any part of it makes.
 
 mod coverage;
+mod port;
 mod search;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::process::Command;
@@ -12,6 +13,8 @@ use std::time::Duration;
 use suture_os::command::{self, Leftovers};
 use tempfile::TempDir;
 
+pub use self::port::Commit;
+pub(crate) use self::port::Difference;
 pub use self::search::{Split, State, Trial, Verdict, closed_and_open};
 use crate::error::BuildError;
 use crate::interrupt::Watch;
@@ -42,10 +45,10 @@ pub struct Series {
     pub(crate) named: BTreeSet<String>,
     /// Why the update is more than these patches.
     pub(crate) unsplit: Option<String>,
-    /// For another version of a package: the diff between the two sources, for people.
-    pub changes: Option<Vec<u8>>,
-    /// For another version of a package: all files that differ, and the new entries of its changelog.
-    pub(crate) changed_files: BTreeSet<String>,
+    /// Why the commits of these CVEs have given no patch.
+    unlocated: BTreeMap<String, String>,
+    /// For another version of a package: how the sources differ, and the new entries of its changelog.
+    difference: Difference,
     news: String,
     /// The files that the patches change, as they are without them.
     base: TempDir,
@@ -205,8 +208,8 @@ impl Series {
             patches,
             named: BTreeSet::new(),
             unsplit: None,
-            changes: None,
-            changed_files: BTreeSet::new(),
+            unlocated: BTreeMap::new(),
+            difference: Difference::default(),
             news: String::new(),
             base,
         })
@@ -228,6 +231,20 @@ impl Series {
         self
     }
 
+    /// Takes the difference between the source in `tree` and that of the update.
+    pub(crate) fn set_difference(&mut self, difference: Difference, tree: &Path) -> Result<(), BuildError> {
+        if self.needs_commits() {
+            copy(&difference.diffs.keys().cloned().collect(), tree, self.base.path())?;
+        }
+        self.difference = difference;
+        Ok(())
+    }
+
+    /// For another version of a package: the diff between the two sources, for people.
+    pub fn changes(&self) -> Vec<u8> {
+        self.difference.text()
+    }
+
     /// All of its patches.
     pub fn whole(&self) -> Part {
         (0..self.patches.len()).collect()
@@ -240,12 +257,18 @@ impl Series {
 
     /// One diff with the changes of some patches. The same patches always give the same text.
     pub fn fix(&self, part: &Part) -> Result<Vec<u8>, BuildError> {
+        self.fix_with(part, &BTreeSet::new())
+    }
+
+    /// The same, but with all of the update's changes in the `whole` files.
+    pub fn fix_with(&self, part: &Part, whole: &BTreeSet<String>) -> Result<Vec<u8>, BuildError> {
         let files = self.files(part);
         let patched = self.apply(part, &files)?;
-        let diff = |file: &String| {
-            patch::between(file, &[self.base.path(), patched.path()].map(|tree| tree.join(file)))
+        let diff = |file: &String| match self.difference.diffs.get(file).filter(|_| whole.contains(file)) {
+            Some(diff) => Ok(diff.clone()),
+            None => patch::between(file, &[self.base.path(), patched.path()].map(|tree| tree.join(file))),
         };
-        Ok(files.iter().map(diff).collect::<Result<Vec<_>, BuildError>>()?.concat())
+        Ok(files.union(whole).map(diff).collect::<Result<Vec<_>, BuildError>>()?.concat())
     }
 
     /// The name of the first of `others` that has a file which this series doesn't turn from `old` into `new`.

@@ -7,6 +7,7 @@
 //!
 //! `suture build` calls [`run`] itself. `fix`, `propose` and `approve` send the same [`Request`] to a child process.
 
+mod confirm;
 mod fixes;
 mod package;
 mod project;

@@ -13,6 +13,7 @@ use suture_fleet_api::scan::{ComponentFinding, Impact, Vulnerability};
 use suture_fleet_api::software::{Component, Gap, LoadedFile};
 use suture_host::Failure;
 use suture_host::pipeline::{PackageFix, Subject};
+use suture_identify::debian::version::upstream;
 use suture_identify::identifiers::Debian;
 use suture_proposal::advisories::{Advised, Matches};
 
@@ -101,13 +102,11 @@ impl Registry for Debian {
     }
 
     fn obstacle(&self, job: &Job<'_>) -> Option<String> {
-        if let Some(why) = job.unavailable {
-            return Some(why.to_owned());
+        if let Some(why) = &job.step.unavailable {
+            return Some(why.clone());
         }
-        let [from, to] = [&job.from.version, job.to]
-            .map(|version| version.rsplit_once('-').map_or(version, |(upstream, _)| upstream));
-        (from != to && !job.sources.new_releases && !job.target.is_jar()).then(|| {
-            "the update is another upstream release, which can rarely be patched live; --new-releases tries it"
+        (!tries_whole(job) && job.step.fixes.is_empty()).then(|| {
+            "the update is another upstream release, and no commit of its fixes is known; --new-releases tries it whole"
                 .to_owned()
         })
     }
@@ -115,12 +114,25 @@ impl Registry for Debian {
     fn request(&self, job: &Job<'_>) -> Result<Subject, Failure> {
         let pid = job.pid(false);
         let name = pid.is_none().then(|| format!("{}={}", job.from.name, job.from.version));
-        Ok(super::package(name, &job.target.path, pid, PackageFix::Version(job.to.to_owned()), job.sources))
+        // Debian marks a release that it has repacked, as in `1.2+dfsg`.
+        let release = |version| upstream(version).split(['+', '~']).next().unwrap_or_default().to_owned();
+        let fix = PackageFix::Update {
+            version: job.to.to_owned(),
+            fixes: job.step.fixes.clone(),
+            releases: [&job.from.version, job.to].map(release),
+            tries_whole: tries_whole(job),
+        };
+        Ok(super::package(name, &job.target.path, pid, fix, job.sources))
     }
 
     fn rehearsal(&self, _: &Job<'_>, _: &Path) -> Result<Option<Rehearsal>, Failure> {
         Ok(None)
     }
+}
+
+/// Another upstream release can rarely be patched live as a whole.
+fn tries_whole(job: &Job<'_>) -> bool {
+    !job.step.is_new_release() || job.sources.new_releases || job.target.is_jar()
 }
 
 /// Whether a version is published only in Ubuntu Pro's archives.
@@ -169,9 +181,7 @@ pub(crate) fn credit_backports(
     matches: &mut Matches,
 ) {
     for library in &file.built_using {
-        let upstream = library.version.rsplit_once('-').map_or(&*library.version, |(upstream, _)| upstream);
-        let number = upstream.rsplit(':').next().unwrap_or_default();
-        if number.starts_with(component.version.trim_start_matches('v')) {
+        if upstream(&library.version).starts_with(component.version.trim_start_matches('v')) {
             packages::credit(
                 matches,
                 &packages::advised(library, &LoadedFile::default(), lookup).absent,

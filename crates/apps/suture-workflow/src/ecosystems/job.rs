@@ -25,8 +25,7 @@ pub(crate) struct Job<'a> {
     pub(crate) target: &'a Target,
     pub(crate) from: &'a Component,
     pub(crate) to: &'a str,
-    /// Why this machine can't get that version.
-    pub(crate) unavailable: Option<&'a str>,
+    pub(crate) step: &'a Step,
     /// The earlier steps of the same file, which the build must contain too.
     pub(crate) taken: &'a [Step],
     /// The services of this machine.
@@ -51,16 +50,7 @@ impl<'a> Job<'a> {
         }
         let ecosystem = registry(from.ecosystem)
             .ok_or_else(|| format!("{name} is of a kind that only a later `suture` knows"))?;
-        Ok(Self {
-            ecosystem,
-            target,
-            from,
-            to,
-            unavailable: step.unavailable.as_deref(),
-            taken: &[],
-            local: &[],
-            sources,
-        })
+        Ok(Self { ecosystem, target, from, to, step, taken: &[], local: &[], sources })
     }
 
     /// A local process that runs the file.

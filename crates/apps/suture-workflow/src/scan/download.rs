@@ -1,4 +1,4 @@
-//! Keeps a copy of OSV's archive for each ecosystem, and of CISA's catalog.
+//! Keeps a copy of OSV's archive for each ecosystem, of CISA's catalog, and of the list of Debian's tracker.
 //!
 //! A request names the ecosystem, and never a package.
 
@@ -13,7 +13,7 @@ use reqwest::blocking::Client;
 use reqwest::header::{ETAG, IF_NONE_MATCH};
 use suture_trust::Digest;
 
-use super::{exploited, folder};
+use super::{commits, exploited, folder};
 use crate::Progress;
 use crate::machine::write;
 
@@ -51,6 +51,15 @@ impl Download {
             file: cache.join(name),
             check,
         }
+    }
+
+    /// The same holds for the list of Debian's tracker.
+    pub(super) fn tracker(server: &str, cache: &Path) -> Self {
+        let server = if server == OSV { commits::DEBIAN } else { server.trim_end_matches('/') };
+        let url = format!("{server}/{}", commits::FILE);
+        let name = format!("advisories/tracker-{:.12}.txt", Digest::of(url.as_bytes()).to_string());
+        let check = |file| commits::read(file).map(drop);
+        Self { title: "the list of Debian's security tracker".to_owned(), url, file: cache.join(name), check }
     }
 
     /// Returns whether it has asked the server. A failure leaves the earlier copy as it is.

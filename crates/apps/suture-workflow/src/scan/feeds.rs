@@ -14,7 +14,7 @@ use suture_proposal::advisories::Advisories;
 
 use super::download::{Download, OSV};
 use super::index::{Index, IndexFile};
-use super::{Data, exploited, folder};
+use super::{Data, commits, exploited, folder};
 use crate::Progress;
 use crate::ecosystems::{Registry, registry};
 use crate::machine::is_root;
@@ -48,6 +48,8 @@ pub(super) struct Feeds {
     /// The files that were read. Their advisories about other packages may have a severity that is missing.
     indexes: Vec<(PathBuf, Form, Index)>,
     exploited: BTreeSet<String>,
+    /// The list of Debian's tracker as a download, and its copies in the folder.
+    tracker: (Option<Download>, Vec<PathBuf>),
     /// The releases of distributions for which there is any advisory.
     releases: BTreeSet<String>,
 }
@@ -84,6 +86,7 @@ impl Feeds {
         let cache = cache.as_ref().unwrap_or(&sources.cache);
         if let Some(server) = server {
             feeds.download(server, cache, data, progress);
+            feeds.tracker.0 = Some(Download::tracker(server, cache));
         }
         for file in folder::files(folder).take_while(|_| files::may_exist(folder)) {
             match file {
@@ -91,6 +94,7 @@ impl Feeds {
                     feeds.read_archive(&file, cache);
                 }
                 Ok(file) if file.ends_with(exploited::FILE) => feeds.read_catalog(&file, progress),
+                Ok(file) if file.ends_with(commits::FILE) => feeds.tracker.1.push(file),
                 Ok(file) => feeds.read_file(&file),
                 Err((place, why)) => feeds.reject(&place, &why),
             }
@@ -123,6 +127,18 @@ impl Feeds {
         }
     }
 
+    /// The copies of the list of Debian's tracker. It is large, so it is fetched only when an update may need it.
+    pub(super) fn tracker_lists(&self, data: Data, progress: &dyn Progress) -> Vec<PathBuf> {
+        let (download, local) = &self.tracker;
+        let is_online = self.by_ecosystem.values().all(|feed| feed.download_failure.is_none());
+        let refreshed = download.as_ref().filter(|_| data == Data::Refreshed && is_online);
+        if let Some(Err(why)) = refreshed.map(|download| download.refresh(progress)) {
+            progress.detail(&format!("the list of Debian's tracker can't be downloaded: {why}"));
+        }
+        let fetched = download.iter().map(|download| &download.file).filter(|file| files::may_exist(file));
+        fetched.chain(local).cloned().collect()
+    }
+
     fn read_catalog(&mut self, path: &Path, progress: &dyn Progress) {
         match File::open(path).map_err(|error| error.to_string()).and_then(exploited::read) {
             Ok(ids) => self.exploited.extend(ids),
@@ -133,8 +149,9 @@ impl Feeds {
     }
 
     /// The advisories, with the severity and the exploitation of these vulnerabilities as far as any file has them.
-    pub(super) fn rated(self, ids: &BTreeSet<&String>) -> Advisories {
-        let Self { mut advisories, indexes, exploited, .. } = self;
+    pub(super) fn rated(&mut self, ids: &BTreeSet<&String>) -> Advisories {
+        let (mut advisories, indexes) =
+            (std::mem::take(&mut self.advisories), std::mem::take(&mut self.indexes));
         let unrated = ids.iter().copied().filter(|id| advisories.vulnerability(id).severity.is_empty());
         let unrated = unrated.cloned().collect();
         let mut take = |content: &[u8]| {
@@ -157,7 +174,7 @@ impl Feeds {
                 }
             }
         }
-        advisories.mark_exploited(&exploited);
+        advisories.mark_exploited(&self.exploited);
         advisories
     }
 

@@ -76,7 +76,7 @@ pub(crate) struct SearchArgs {
     #[arg(long, value_name = "DIR|URL", value_hint = ValueHint::DirPath, hide_short_help = true)]
     pub(crate) advisories: Option<PathBuf>,
 
-    /// Also build a package whose update is another upstream release, and let a restart leave the release line
+    /// Build a package's new upstream release even if none of its commits is known, and let a restart leave the release line
     #[arg(long, hide_short_help = true)]
     pub(crate) new_releases: bool,
 

@@ -63,6 +63,7 @@ scenarios! {
     fix_jar_dependency
     fix_library_version
     fix_moved_archive
+    fix_new_release
     fix_one_daemon
     fix_outside_the_jar
     fix_overview

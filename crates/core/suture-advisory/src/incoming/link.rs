@@ -36,6 +36,14 @@ pub struct Review {
 }
 
 impl FixLink {
+    /// The address of its repository.
+    pub fn repository(&self) -> String {
+        match self {
+            Self::Commit(commit) => commit.repository.clone(),
+            Self::Review(review) => review.repository(),
+        }
+    }
+
     /// Reads a link in an advisory for this component. `None` if it doesn't lead to a repository.
     pub fn of(url: &str, component: &str) -> Option<Self> {
         let url = match url.strip_prefix("https://go.dev/cl/") {

@@ -34,6 +34,9 @@ pub struct FixLocation {
     /// The commits that its advisories refer to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commits: Vec<FixLink>,
+    /// The commits that Debian's tracker gives as its fix.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tracked: Vec<crate::recipe::Commit>,
     /// The advisory in the project's repository, which commits may name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub announcement: Option<super::Review>,

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_advisory::incoming::{Standing, compare};
+use suture_advisory::incoming::{FixLink, Standing, compare};
 use suture_fleet_api::scan::Impact;
 use suture_fleet_api::software::{Component, Ecosystem, Gap, LoadedFile};
 
@@ -37,6 +37,19 @@ impl Advised {
 }
 
 impl Advisories {
+    /// The links to the fix of a vulnerability in the advisories of a source package.
+    pub fn links(&self, source: &str, id: &str) -> Vec<FixLink> {
+        let entries = self.entries.get(&Self::key(source)).into_iter().flatten();
+        let own = entries.filter(|entry| entry.ids.iter().any(|own| own == id));
+        let mut links = Vec::new();
+        for link in own.flat_map(|entry| entry.commits.iter().flatten()) {
+            if !links.contains(link) {
+                links.push(link.clone());
+            }
+        }
+        links
+    }
+
     /// Judges the package of a file by the advisories of a release, whose `ecosystem` in OSV is given.
     pub fn of_package(&self, ecosystem: &str, package: &Component, file: &LoadedFile) -> Advised {
         let is_rpm = package.ecosystem == Ecosystem::Rpm;

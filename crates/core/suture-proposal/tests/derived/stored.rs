@@ -154,6 +154,15 @@ fn a_stored_update_and_scan_keep_what_the_jvms_of_a_fleet_have() {
 }
 
 #[test]
+fn a_stored_update_of_a_package_is_stale_once_the_tracker_has_other_commits() {
+    let stored: Update = serde_json::from_slice(&stored("team/package-update.json")).unwrap();
+    let mut later = stored.clone();
+    assert_eq!(later.changed_input(&stored, "0a1b", "CVE-2099-0001"), None);
+    later.targets[0].steps[0].fixes.values_mut().for_each(|fix| fix.tracked.clear());
+    assert_eq!(later.changed_input(&stored, "0a1b", "CVE-2099-0001"), Some("advisory"));
+}
+
+#[test]
 fn a_stored_bundle_of_a_crate_names_aliases_raised_versions_and_what_it_introduces() {
     let Record { update, raised, .. } = Opened::read(&stored("team/crate.bundle")).unwrap().record;
     assert!(update.holes["CVE-2099-0001"].aliases.contains("RUSTSEC-2099-0001"));

@@ -14,7 +14,7 @@ use crate::package_file::PackageFile;
 use crate::tree;
 
 /// A split asks for the same builds again for each file of the package.
-const KEPT_MAX: usize = 8;
+const KEPT_MAX: usize = 24;
 
 /// The packages of one build, unpacked.
 pub(super) struct Built {

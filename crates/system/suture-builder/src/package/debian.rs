@@ -43,7 +43,7 @@ pub use offers::{Listing, Offers, Upgrade, is_rebuild};
 pub(super) use source::change as source_change;
 pub use system::System;
 pub use updates::{Installed, Waiting, installed, is_newer};
-use version::{of_source, split_rebuild, without_epoch};
+use version::{of_source, split_rebuild, upstream, without_epoch};
 
 pub(super) struct Debian;
 
@@ -250,7 +250,7 @@ impl Distribution for Debian {
             variables.iter().map(|(name, value)| format!("{name}='{value}'")).collect();
         let script = format!(
             "cd {} || exit\n{}\
-             export DEB_BUILD_OPTIONS='nocheck nostrip noautodbgsym parallel={processors}' DEB_BUILD_PROFILES='nocheck noudeb'\n\
+             export DEB_BUILD_OPTIONS='nocheck nostrip noautodbgsym parallel={processors}' DEB_BUILD_PROFILES='nocheck noudeb nobiarch'\n\
              export DPKG_DEB_COMPRESSOR_TYPE=none {}\n\
              {} && {UNPACK}",
             wrappers::quoted(&root.build_path),
@@ -353,12 +353,6 @@ fn build_path_in(program: &[u8], directory: &str) -> Option<PathBuf> {
     })
 }
 
-/// `1:7.0.15-1~deb12u1` is of upstream's 7.0.15.
-fn upstream(version: &str) -> &str {
-    let version = without_epoch(version);
-    version.rsplit_once('-').map_or(version, |(version, _)| version)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -386,12 +380,5 @@ mod tests {
         );
         assert_eq!(build_path_in(program, "openssl-3.0.8"), None);
         assert_eq!(build_path_in(b"/build/", "x"), None);
-    }
-
-    #[test]
-    fn upstream_of_a_version() {
-        for (version, wanted) in [("5:7.0.15-1~deb12u1", "7.0.15"), ("1.2", "1.2"), ("1.2-rc-3", "1.2-rc")] {
-            assert_eq!(upstream(version), wanted);
-        }
     }
 }

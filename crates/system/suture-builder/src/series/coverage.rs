@@ -6,7 +6,8 @@ use crate::coverage::{Coverage, FileKind, omitted};
 impl Series {
     /// A CVE has the files of its patches, and those that its changelog items name. Without a patch it has all files.
     pub fn coverage(&self) -> Coverage {
-        let all = &self.changed_files | &self.files(&self.whole());
+        let mut all = self.files(&self.whole());
+        all.extend(self.difference.diffs.keys().cloned());
         let others: Vec<_> =
             all.iter().filter(|file| FileKind::of(file) == FileKind::Other).cloned().collect();
         let of_id = |id: &String| {
@@ -60,10 +61,10 @@ mod tests {
     fn a_cve_is_incomplete_if_its_own_part_has_a_setting_or_a_script() {
         let news = "web\n  * CVE-2026-0001\n  * CVE-2026-0002\n  * CVE-2026-0003: also in d/web.service.\n  * CVE-2026-0004";
         let mut series = Series::new(Path::new("/"), Vec::new()).unwrap().with_changelog(news);
-        series.changed_files = set("debian/changelog");
+        series.difference.diffs.insert("debian/changelog".to_owned(), Vec::new());
         assert_eq!(series.coverage(), Coverage::default());
 
-        series.changed_files = set("debian/changelog debian/web.service");
+        series.difference.diffs.insert("debian/web.service".to_owned(), Vec::new());
         series.patches = [
             ("CVE-2026-0001", "a.c tests/a.sh NEWS"),
             ("CVE-2026-0002", "b.c"),

@@ -110,7 +110,11 @@ pub(super) fn split<E>(
     try_part: &mut dyn FnMut(&Part) -> Result<Trial, E>,
 ) -> Result<Split, E> {
     let units = units(&series.patches, needs);
-    let results = BTreeMap::from([(Part::new(), Trial::Same), (series.whole(), whole.clone())]);
+    let mut results = BTreeMap::from([(Part::new(), Trial::Same)]);
+    // All ports together are still less than their update.
+    if !series.is_ported() || !matches!(whole, Trial::Refused { .. }) {
+        results.insert(series.whole(), whole.clone());
+    }
     let mut tried = Trials { try_part, results, live: Part::new() };
     let mut search = Search::new((0..units.len()).map(|at| vec![at]).collect());
     if let Trial::Refused { places, .. } = whole {
@@ -152,7 +156,8 @@ pub(super) fn split<E>(
         verdicts.push(Verdict { id: unit.id.clone(), state, why, patches: series.names(&unit.own) });
     }
     for id in series.named.iter().filter(|id| units.iter().all(|unit| unit.id.as_ref() != Some(id))) {
-        let unknown = series.unsplit.as_deref().unwrap_or("no patch of the update names it");
+        let unknown = series.unlocated.get(id).or(series.unsplit.as_ref());
+        let unknown = unknown.map_or("no patch of the update names it", String::as_str);
         let (state, why) = match &whole {
             Trial::Live { changes_library: false, .. } => (State::Live, None),
             Trial::Live { .. } => (State::LiveInPart, None),
@@ -209,7 +214,7 @@ fn suspects(patches: &[Patch], places: &[(String, String)]) -> Part {
 }
 
 /// Debug information and patches name a file from different directories.
-fn is_among(file: &str, files: &BTreeSet<String>) -> bool {
+pub(super) fn is_among(file: &str, files: &BTreeSet<String>) -> bool {
     let path = |name: &'_ str| {
         Path::new(name.rsplit("../").next().unwrap_or_default().trim_start_matches("./")).to_owned()
     };

@@ -1,6 +1,6 @@
 //! Builds a package of the distribution, or fetches two versions of a published jar.
 
-use suture_backport::JarFixes;
+use suture_backport::{JarFixes, PackageCommits};
 use suture_builder::maven::published_jars;
 use suture_builder::{
     BuildError, Coverage, Fix, Jars, Origins, PackageError, PackageOrder, Program, Release, Stage,
@@ -54,14 +54,34 @@ pub(super) fn run(
             return Err(Failure::unexpected("single fixes are ported only into jars"));
         }
         PackageFix::Patches(paths) => (None, paths.as_slice()),
-        PackageFix::Version(version) => (Some(version.as_str()), &[][..]),
+        PackageFix::Version(version) | PackageFix::Update { version, .. } => {
+            (Some(version.as_str()), &[][..])
+        }
     };
     if let Some(patch) = single_patch(patches) {
         let fix = std::fs::read(patch).map_err(|error| failed(BuildError::input("patch", patch, error)))?;
         let pair = build_package(order, Fix::Patch(&fix), &mut stages(observer)).map_err(failed)?;
         return unsplit(file, &pair, settings, observer).map(Outcome::from);
     }
-    let series = package_series(order, version, patches, &mut stages(observer)).map_err(failed)?;
+    let mut series = package_series(order, version, patches, &mut stages(observer)).map_err(failed)?;
+    if let (PackageFix::Update { fixes, releases, tries_whole, .. }, true) =
+        (&package.fix, series.needs_commits())
+    {
+        let commits = PackageCommits::fetch(fixes, releases.each_ref().map(String::as_str), &mut |what| {
+            observer.step(what);
+        });
+        series.port(commits.by_id).map_err(failed)?;
+        if let Some((id, why)) =
+            series.unlocated().first_key_value().filter(|_| !series.is_ported() && !tries_whole)
+        {
+            let what = format!(
+                "the update is another upstream release, in which no fix can be located ({id}: {why})"
+            );
+            let failure =
+                if commits.is_incomplete { Failure::usage(what) } else { Failure::not_live_patchable(what) };
+            return Err(failure.help("--new-releases tries the whole release"));
+        }
+    }
     let fix = version.is_none().then(|| series.fix(&series.whole())).transpose().map_err(failed)?;
     let whole = version.map_or(Fix::Patch(fix.as_deref().unwrap_or_default()), Fix::Version);
     // The stages before the builds have been shown.
@@ -76,7 +96,7 @@ pub(super) fn run(
     }
     let built = Job { series: &series, artifact: file, settings }.run(
         pair.map_err(failed)?,
-        fix.or_else(|| series.changes.clone()),
+        fix.or_else(|| Some(series.changes())),
         &mut |fix| build_package(order, Fix::Patch(fix), &mut |_| ()),
         observer,
     )?;
@@ -100,7 +120,7 @@ fn jar(
     request: &Request,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Failure> {
-    let PackageFix::Version(to) = &package.fix else {
+    let (PackageFix::Version(to) | PackageFix::Update { version: to, .. }) = &package.fix else {
         return compiled_jar(release, package, request, observer);
     };
     let source = release.debian_source().map_err(|error| failure(&error))?;

@@ -115,6 +115,17 @@ pub enum PackageFix {
     Patches(Vec<PathBuf>),
     /// Another version.
     Version(String),
+    /// Another version of a distribution's package. If it is more than new patches, its fixes are ported one by one.
+    Update {
+        /// That version.
+        version: String,
+        /// Where upstream has fixed each vulnerability.
+        fixes: BTreeMap<String, FixLocation>,
+        /// Upstream's names for the running and the fixed release.
+        releases: [String; 2],
+        /// Whether it is built even if none of its fixes can be located.
+        tries_whole: bool,
+    },
     /// The fixes of a jar from Maven. One that is refused is left out.
     Advised {
         /// Where each is.

@@ -41,9 +41,22 @@ fn epoch(version: &str) -> &str {
     &version[..version.len() - without_epoch(version).len()]
 }
 
+/// `1:7.0.15-1~deb12u1` is of upstream's 7.0.15.
+pub fn upstream(version: &str) -> &str {
+    let version = without_epoch(version);
+    version.rsplit_once('-').map_or(version, |(version, _)| version)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn upstream_of_a_version() {
+        for (version, wanted) in [("5:7.0.15-1~deb12u1", "7.0.15"), ("1.2", "1.2"), ("1.2-rc-3", "1.2-rc")] {
+            assert_eq!(upstream(version), wanted);
+        }
+    }
 
     #[test]
     fn the_source_of_another_version() {

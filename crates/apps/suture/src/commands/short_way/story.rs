@@ -49,7 +49,10 @@ pub(super) fn tell(page: &mut Page, row: &Row, finding: Option<&Finding>) {
             FixLink::Commit(commit) => commit.to_string(),
             FixLink::Review(review) => review.to_string(),
         };
-        fact("links", fix.commits.iter().map(address).collect());
+        fact(
+            "links",
+            fix.tracked.iter().map(ToString::to_string).chain(fix.commits.iter().map(address)).collect(),
+        );
         for statement in fix.recipe.iter().flat_map(Recipe::statements) {
             fact("ported", vec![statement]);
         }

@@ -26,13 +26,14 @@ END
 # Usage: c_daemon FILE ANSWER
 c_daemon() { c_source "$2" | cc -O2 -o "$1" -x c -; }
 
-# Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
-# The upstream source answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
+# Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] [UPSTREAM=DIRECTORY] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
+# The upstream source is the C files in UPSTREAM, or else answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
 c_package() {
-  local tree=$WORK/$1/cserver-1.0 patch
+  local release=${1%%-*} patch
+  local tree=$WORK/$1/cserver-$release
   mkdir -p "$tree"/debian/{patches,source}
-  c_source vulnerable > "$tree/server.c"
-  tar --create --gzip --mtime @1 --file "$tree/../cserver_1.0.orig.tar.gz" --directory "$tree/.." cserver-1.0/server.c
+  if [ -n "${UPSTREAM:-}" ]; then cp "$UPSTREAM"/*.c "$tree"; else c_source vulnerable > "$tree/server.c"; fi
+  (cd "$tree/.." && tar --create --gzip --mtime @1 --file "cserver_$release.orig.tar.gz" "cserver-$release"/*.c)
   if [ "$2" != vulnerable ]; then
     patch=$(grep -o 'CVE-[0-9-]*' <<< "$3").patch
     c_source "$2" | diff -u --label a/server.c --label b/server.c "$tree/server.c" - > "$tree/debian/patches/$patch" || [ $? = 1 ]
@@ -49,7 +50,7 @@ clean:
 	rm -rf debian/tmp debian/files
 binary binary-arch:
 	mkdir -p debian/tmp/DEBIAN debian/tmp/usr/bin debian/tmp/usr/share/doc/cserver
-	gcc -g -O2 -o debian/tmp/usr/bin/cserver server.c
+	gcc -g -O2 -o debian/tmp/usr/bin/cserver *.c
 	strip debian/tmp/usr/bin/cserver
 	gzip < debian/changelog > debian/tmp/usr/share/doc/cserver/changelog.Debian.gz
 	cd debian/tmp && md5sum usr/bin/cserver > DEBIAN/md5sums

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::{CHANGELOG, upstream};
+use suture_identify::debian::version::upstream;
+
+use super::CHANGELOG;
 use crate::error::BuildError;
 use crate::interrupt::Watch;
 use crate::package::distribution::Package;
-use crate::series::{Patch, Series, listed};
+use crate::series::{Difference, Patch, Series, listed};
 use crate::{patch, tree};
 
 const PATCHES: &str = "debian/patches";
@@ -19,8 +21,8 @@ pub(super) fn update(
     old: (&Path, &Package),
     new: (&Path, &Package),
 ) -> Result<Series, BuildError> {
-    let (mut series, (diff, files)) = (series(old, new)?, changes(watch, [old.0, new.0])?);
-    (series.changes, series.changed_files) = (Some(diff), files);
+    let mut series = series(old, new)?;
+    series.set_difference(changes(watch, [old.0, new.0])?, old.0)?;
     Ok(series)
 }
 
@@ -66,12 +68,12 @@ fn series(
     Ok(series)
 }
 
-/// The diff between two such trees, and the files in it. It has the effect of each patch, and not its file.
-pub(super) fn changes(watch: &Watch, trees: [&Path; 2]) -> Result<(Vec<u8>, BTreeSet<String>), BuildError> {
+/// The difference between two such trees. It has the effect of each patch, and not its file.
+pub(super) fn changes(watch: &Watch, trees: [&Path; 2]) -> Result<Difference, BuildError> {
     let [old, new] = trees.map(|tree| {
         tree::files(watch, tree).map(BTreeSet::from_iter).map_err(BuildError::doing("comparing the sources"))
     });
-    let (files, mut diff, mut changed) = ([old?, new?], Vec::new(), BTreeSet::new());
+    let (files, mut found) = ([old?, new?], Difference::default());
     for file in
         files[0].union(&files[1]).filter(|file| !file.starts_with(".pc") && !file.starts_with(PATCHES))
     {
@@ -79,14 +81,16 @@ pub(super) fn changes(watch: &Watch, trees: [&Path; 2]) -> Result<(Vec<u8>, BTre
         let sides = [0, 1]
             .map(|side| if files[side].contains(file) { trees[side].join(file) } else { PathBuf::new() });
         let [before, after] = sides.each_ref().map(|path| fs::read(path).unwrap_or_default());
-        changed.extend((before != after).then(|| file.to_string_lossy().into_owned()));
-        if before != after && (before.contains(&0) || after.contains(&0)) {
-            diff.extend(format!("Binary files a/{0} and b/{0} differ\n", file.display()).bytes());
-        } else if before != after {
-            diff.extend(patch::between(&file.to_string_lossy(), &sides)?);
+        let name = file.to_string_lossy().into_owned();
+        if before == after {
+            found.unchanged.insert(name);
+        } else if before.contains(&0) || after.contains(&0) {
+            found.diffs.insert(name.clone(), format!("Binary files a/{name} and b/{name} differ\n").into());
+        } else {
+            found.diffs.insert(name.clone(), patch::between(&name, &sides)?);
         }
     }
-    Ok((diff, changed))
+    Ok(found)
 }
 
 /// The entries before the first that the old changelog has too.

@@ -112,7 +112,7 @@ pub(in crate::package) fn change(
     scratch: &Path,
 ) -> Result<Vec<u8>, BuildError> {
     let [(old, _), (new, _)] = unpack_both(watch, source, versions, origins, scratch)?;
-    quilt::changes(watch, [&old, &new]).map(|(diff, _)| diff)
+    quilt::changes(watch, [&old, &new]).map(|difference| difference.text())
 }
 
 /// Fetches two versions of a source package, and unpacks them in `scratch`.

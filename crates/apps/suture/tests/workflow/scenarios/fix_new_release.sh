@@ -1,0 +1,65 @@
+#!/usr/bin/env bash
+# An update is another upstream release that can't go live as a whole. `fix` ports the single fixes that Debian's tracker
+# or a commit names, and the build of the release judges them.
+. "$(dirname "$0")/../machine.sh"
+
+# Usage: function_of NAME RESULT   Prints a function, with enough room after it for a hunk of its own.
+function_of() { printf '__attribute__((noipa)) const char *%s(void) { return %s; }\n\n\n\n\n\n\n\n' "$1" "$2"; }
+# Usage: change SUBJECT FILE SED_SCRIPT   Prints the link to the commit.
+change() {
+  sed "$3" "upstream/$2" > changed
+  commit "$2" "$1" < changed
+  echo "https://example.org/upstream/commit/$(git -C upstream rev-parse HEAD)"
+}
+
+{
+  printf '%s\n' '#include <stdio.h>' 'const char *tracked(void), *named(void), *linked(void), *grown(void), *inlined(void), *other(void);'
+  c_source '' | sed 's/^  send(.*/  dprintf(client, "%s %s %s %s %s %s\\n", tracked(), named(), linked(), grown(), inlined(), other());/'
+} | commit server.c
+{
+  echo 'const char *helper(int);'
+  function_of tracked 'helper(0)' && function_of named '"open"' && function_of linked '"open"' && function_of other '"old"'
+} | commit checks.c
+echo 'const char *helper(int is_strict) { return "open"; }' | commit helper.c
+{ echo 'struct state { long used; } state;' && function_of grown 'state.used++ < 0 ? "" : "open"'; } | commit state.c
+{ echo 'static const char *mode(int is_strict) { return "open"; }' && function_of unused 0 && function_of inlined 'mode(0)'; } | commit modes.c
+git -C upstream tag v1.0
+UPSTREAM=upstream c_package 1.0-1 vulnerable 'First release.'
+
+# The first fix relies on an earlier commit that nothing names.
+change 'Add a strict mode' helper.c 's/"open"/is_strict ? "closed" : "open"/' > /dev/null
+tracked=$(change 'Be strict' checks.c 's/helper(0)/helper(1)/')
+change 'Check a link' checks.c '/linked/s/open/closed/' > /dev/null
+unrelated=$(change 'Tidy' checks.c 's/"old"/"new"/')
+grown=$(change 'Count more' state.c 's/long used/long limit, used/; s/"open"/"closed"/')
+# The last one does so too, and by itself leaves the program as it is.
+change 'Add another strict mode' modes.c 's/"open"/is_strict ? "closed" : "open"/' > /dev/null
+inlined=$(change 'Be stricter' modes.c 's/mode(0)/mode(1)/')
+change 'Fix CVE-2099-0002' checks.c '/named/s/open/closed/' > /dev/null
+UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5}.'
+publish release 1.0-1/*
+publish security 1.1-1/*
+cache_base_system
+dpkg --install 1.0-1/*.deb
+start cserver
+
+exits 3 suture fix cserver --yes --verbose
+prints 'no commit of its fixes is known'
+
+echo '== A link that nobody vouches for starts no build.'
+EDIT=".references = [{type: \"FIX\", url: \"$unrelated\"}]" advisory CVE-2099-0003 Debian:12 cserver 0 1.1-1
+exits 3 suture fix cserver --yes --verbose
+prints 'no fix can be located'
+omits 'building the package'
+
+echo "== The tag shows the release's commits, and the tracker names others."
+git -C upstream tag v1.1
+mkdir $ADVISORIES/CVE
+printf 'CVE-2099-%s\n\t- cserver 1.1-1\n\tNOTE: %s\n\tNOTE: Fixed by: %s (v1.1)\n' \
+  0001 "Introduced with: $unrelated" "$tracked" 0004 https://example.org/news "$grown" 0005 https://example.org/news "$inlined" > $ADVISORIES/CVE/list
+exits 3 suture fix cserver --yes --probation 1s --json
+states patched patched open open patched
+json '[.updates[].fates[].why // empty] | (.[0] | contains("names its fix")) and (.[1] | contains("state"))'
+answers 'closed closed open open closed old'
+exits 0 suture fix --undo --yes
+answers 'open open open open open old'

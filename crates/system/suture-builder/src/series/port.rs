@@ -1,0 +1,300 @@
+//! Makes a series from an update that is none, such as another upstream release.
+//!
+//! Upstream's commits only say where a fix is. Each patch consists of hunks of the update itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use super::search::is_among;
+use super::{Part, Patch, Series};
+use crate::changes::{Changes, Content};
+use crate::coverage::FileKind;
+use crate::error::BuildError;
+use crate::patch;
+
+const HEADERS: [&str; 7] = [".h", ".hh", ".hpp", ".hxx", ".h.in", ".inl", ".def"];
+
+/// A commit of a fix.
+pub struct Commit {
+    /// Its address.
+    pub name: String,
+    /// The first line of its message, which its copies on other branches share.
+    pub subject: String,
+    /// Its changes, by their paths in the repository.
+    pub changes: Changes,
+}
+
+/// The difference between two sources of a package.
+#[derive(Default)]
+pub(crate) struct Difference {
+    /// The diff of each file that differs.
+    pub(crate) diffs: BTreeMap<String, Vec<u8>>,
+    pub(crate) unchanged: BTreeSet<String>,
+}
+
+/// Files, each with the number of a hunk.
+type Hunks<'d> = BTreeSet<(&'d str, usize)>;
+/// Lines of code, each with whether it is added.
+type Lines<'t> = BTreeSet<(bool, &'t [u8])>;
+
+/// The place of a commit in an update.
+#[derive(Default)]
+struct Place<'d> {
+    hunks: Hunks<'d>,
+    /// Whether the update has some of its changes in another form, so that whole files stand in for them.
+    is_reworked: bool,
+    /// A file with code that the source lacks. It may have another name there.
+    missing: Option<String>,
+}
+
+impl Difference {
+    pub(crate) fn text(&self) -> Vec<u8> {
+        self.diffs.values().flatten().copied().collect()
+    }
+
+    fn place(&self, commit: &Commit) -> Result<Place<'_>, BuildError> {
+        let mut place = Place::default();
+        for (path, sides) in &commit.changes {
+            let name = path.to_string_lossy();
+            let is_it = |file: &&String| path.ends_with(file) || Path::new(file).ends_with(path);
+            let files = self.diffs.keys().chain(&self.unchanged).filter(is_it);
+            let file = files.min_by_key(|file| file.len().abs_diff(name.len()));
+            match (FileKind::of(&name), file) {
+                (FileKind::Compiled, None) => place.missing = Some(name.into_owned()),
+                (FileKind::Inert, _) | (_, None) => {}
+                (_, Some(file)) => {
+                    let Some((file, diff)) = self.diffs.get_key_value(file) else { continue };
+                    let hunks = pieces(diff).1;
+                    let found = matching(sides, &hunks)?;
+                    place.is_reworked |= found.is_none();
+                    let found = found.unwrap_or_else(|| (0..hunks.len()).collect());
+                    place.hunks.extend(found.into_iter().map(|at| (file.as_str(), at)));
+                }
+            }
+        }
+        Ok(place)
+    }
+
+    /// The hunks of one fix, or why they are not known.
+    fn locate(&self, commits: &[Commit]) -> Result<Result<Hunks<'_>, String>, BuildError> {
+        let places = commits.iter().map(|commit| self.place(commit)).collect::<Result<Vec<_>, _>>()?;
+        let is_exact = |place: &Place<'_>| !place.is_reworked && place.missing.is_none();
+        let mut hunks = Hunks::new();
+        for (commit, place) in commits.iter().zip(&places) {
+            let is_original = |(other, there): (&Commit, &Place<'_>)| {
+                other.subject == commit.subject && is_exact(there) && !there.hunks.is_disjoint(&place.hunks)
+            };
+            if !is_exact(place) && commits.iter().zip(&places).any(is_original) {
+                continue;
+            }
+            if let Some(file) = &place.missing {
+                return Ok(Err(format!(
+                    "its commit {} changes {file}, which the package lacks",
+                    commit.name
+                )));
+            }
+            hunks.extend(&place.hunks);
+        }
+        Ok(if hunks.is_empty() {
+            Err("the update has no change of its commits".to_owned())
+        } else {
+            Ok(hunks)
+        })
+    }
+}
+
+/// The head of the diff of one file, and its hunks.
+fn pieces(diff: &[u8]) -> (Vec<u8>, Vec<Vec<u8>>) {
+    let (mut head, mut hunks) = (Vec::new(), Vec::<Vec<u8>>::new());
+    for line in diff.split_inclusive(|byte| *byte == b'\n') {
+        hunks.extend(line.starts_with(b"@@ ").then(Vec::new));
+        hunks.last_mut().unwrap_or(&mut head).extend(line);
+    }
+    (head, hunks)
+}
+
+fn code(line: &[u8]) -> Option<&[u8]> {
+    let line = line.trim_ascii();
+    let is_comment = [&b"//"[..], b"/*", b"* "].iter().any(|mark| line.starts_with(mark));
+    (!is_comment && line.iter().any(u8::is_ascii_alphanumeric)).then_some(line)
+}
+
+/// The hunks that have most lines of some change of a commit. `None` if a change is in none.
+fn matching(sides: &[Content; 2], hunks: &[Vec<u8>]) -> Result<Option<BTreeSet<usize>>, BuildError> {
+    fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+        text.split(|byte| *byte == b'\n')
+    }
+    fn changed(hunk: &[u8]) -> Lines<'_> {
+        let marked = lines(hunk).filter_map(<[u8]>::split_first).filter(|(mark, _)| b"+-".contains(mark));
+        marked.filter_map(|(mark, line)| Some((*mark == b'+', code(line)?))).collect()
+    }
+    let texts = sides.each_ref().map(|side| side.as_deref().unwrap_or_default());
+    let (own, mut found) = (texts.map(|text| lines(text).collect::<Vec<_>>()), BTreeSet::new());
+    let hunks: Vec<_> = hunks.iter().map(|hunk| changed(hunk)).collect();
+    for ranges in patch::hunks(texts)? {
+        let side = |at: usize| {
+            let lines = own[at].get(ranges[at].clone()).unwrap_or_default();
+            lines.iter().filter_map(move |line| Some((at == 1, code(line)?)))
+        };
+        let wanted: Lines<'_> = side(0).chain(side(1)).collect();
+        let has_most = |at: &usize| 2 * hunks[*at].intersection(&wanted).count() > wanted.len();
+        let here: Vec<_> = (0..hunks.len()).filter(has_most).collect();
+        if here.is_empty() && !wanted.is_empty() {
+            return Ok(None);
+        }
+        found.extend(here);
+    }
+    Ok(Some(found))
+}
+
+impl Series {
+    /// Whether the update is more than new patches, so that only upstream's commits can split it.
+    pub fn needs_commits(&self) -> bool {
+        self.unsplit.is_some()
+    }
+
+    /// Whether its patches come from [`Self::port`]. The whole update then has to confirm each part.
+    pub fn is_ported(&self) -> bool {
+        self.needs_commits() && !self.patches.is_empty()
+    }
+
+    /// The lines of the update that some ports change in a source file, as debug information names it.
+    pub fn lines(&self, part: &Part, file: &str) -> Vec<u32> {
+        let (mut found, mut number) = (Vec::new(), 0);
+        for patch in part.iter().map(|at| &self.patches[*at]).filter(|patch| is_among(file, &patch.files)) {
+            for line in String::from_utf8_lossy(&pieces(&patch.text).1.concat()).lines() {
+                if line.starts_with("@@") {
+                    number = line
+                        .split('+')
+                        .nth(1)
+                        .and_then(|rest| rest.split([',', ' ']).next()?.parse().ok())
+                        .unwrap_or(0);
+                }
+                found.extend(line.starts_with(['+', '-']).then_some(number));
+                number += u32::from(line.starts_with([' ', '+']));
+            }
+        }
+        found
+    }
+
+    /// Why no fix could be found in the update, for each vulnerability.
+    pub fn unlocated(&self) -> &BTreeMap<String, String> {
+        &self.unlocated
+    }
+
+    /// Makes the patches of each vulnerability from its commits. An error says why there are none.
+    pub fn port(&mut self, fixes: BTreeMap<String, Result<Vec<Commit>, String>>) -> Result<(), BuildError> {
+        let mut owners = BTreeMap::<_, BTreeSet<String>>::new();
+        for (id, commits) in fixes {
+            match commits.map_or_else(|why| Ok(Err(why)), |commits| self.difference.locate(&commits))? {
+                Ok(hunks) => {
+                    for hunk in hunks {
+                        owners.entry(hunk).or_default().insert(id.clone());
+                    }
+                }
+                Err(why) => _ = self.unlocated.insert(id.clone(), why),
+            }
+            self.named.insert(id);
+        }
+        // Fixes may share a hunk, and each hunk must be in one patch only.
+        let mut groups = BTreeMap::<_, Vec<usize>>::new();
+        for ((file, at), cves) in owners {
+            groups.entry((cves, file)).or_default().push(at);
+        }
+        for ((cves, file), numbers) in groups {
+            let (mut text, hunks) = pieces(&self.difference.diffs[file]);
+            text.extend(numbers.into_iter().flat_map(|at| &hunks[at]));
+            let name = format!("{file} for {}", Vec::from_iter(cves.clone()).join(" and "));
+            self.patches.push(Patch { name, text, cves, files: [file.to_owned()].into() });
+        }
+        Ok(())
+    }
+
+    /// The files that the next larger port takes as the update has them. `None` if there is no larger one.
+    ///
+    /// The last port took `whole`. It differs from the update in `places`, or without those it doesn't compile.
+    pub fn widened(
+        &self,
+        part: &Part,
+        whole: &BTreeSet<String>,
+        places: Option<&BTreeSet<String>>,
+    ) -> Option<BTreeSet<String>> {
+        let (own, changed) = (self.files(part), || self.difference.diffs.keys());
+        let near = changed().filter(|file| is_among(file, places.unwrap_or(&own)));
+        let headers = changed().filter(|file| {
+            HEADERS.iter().any(|end| file.ends_with(end)) && FileKind::of(file) == FileKind::Compiled
+        });
+        let larger = [near.cloned().collect(), own.clone(), headers.cloned().collect()];
+        larger.iter().find(|more| !more.is_subset(whole)).map(|more| more | whole)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    /// A file of `web.c`'s kind, whose three functions are far apart.
+    fn text([one, two, three]: [&str; 3]) -> String {
+        [one, two, three].map(|body| format!("{body}\n{}", "\n".repeat(8))).concat()
+    }
+
+    const OLD: [&str; 3] = ["one();", "two();", "three();"];
+    const NEW: [&str; 3] = ["one(checked);", "two(checked);", "three(faster);"];
+
+    fn commit(subject: &str, file: &str, new: [&str; 3]) -> Commit {
+        let sides = [OLD, new].map(|bodies| Some(text(bodies).into_bytes().into()));
+        Commit { name: "c".into(), subject: subject.into(), changes: [(file.into(), sides)].into() }
+    }
+
+    fn ported(fixes: Vec<Vec<Commit>>) -> Series {
+        let [old, new] = [OLD, NEW].map(|bodies| {
+            let tree = tempfile::tempdir().unwrap();
+            fs::write(tree.path().join("web.c"), text(bodies)).unwrap();
+            tree
+        });
+        let diff = patch::between("web.c", &[&old, &new].map(|tree| tree.path().join("web.c"))).unwrap();
+        let difference =
+            Difference { diffs: [("web.c".into(), diff)].into(), unchanged: ["same.c".into()].into() };
+        let mut series = Series::new(old.path(), Vec::new()).unwrap();
+        series.unsplit = Some(String::new());
+        series.set_difference(difference, old.path()).unwrap();
+        series.port((0..).map(|at: usize| at.to_string()).zip(fixes.into_iter().map(Ok)).collect()).unwrap();
+        series
+    }
+
+    fn added(series: &Series, whole: &[&str]) -> String {
+        let fix =
+            series.fix_with(&series.whole(), &whole.iter().map(|file| (*file).to_owned()).collect()).unwrap();
+        String::from_utf8(fix).unwrap().lines().skip(2).filter_map(|line| line.strip_prefix('+')).collect()
+    }
+
+    #[test]
+    fn a_fix_is_the_hunks_of_the_update_that_its_commits_have() {
+        let first = || commit("Check", "top/web.c", [NEW[0], OLD[1], OLD[2]]);
+        let both = commit("Check more", "web.c", [NEW[0], NEW[1], OLD[2]]);
+        assert_eq!(added(&ported(vec![vec![first()]]), &[]), NEW[0]);
+        let series = ported(vec![vec![first()], vec![both]]);
+        assert_eq!((added(&series, &[]), series.patches.len()), (NEW[..2].concat(), 2));
+        assert_eq!(series.lines(&series.whole(), "/build/web.c"), [1, 1, 10, 10]);
+        assert_eq!(added(&series, &["web.c"]), NEW.concat());
+    }
+
+    #[test]
+    fn a_reworked_commit_takes_its_whole_file_unless_it_has_an_exact_copy() {
+        let other_branch = |subject| commit(subject, "web.c", [NEW[0], "two(tested);", OLD[2]]);
+        let copy = || commit("Check", "web.c", [NEW[0], NEW[1], OLD[2]]);
+        assert_eq!(added(&ported(vec![vec![other_branch("Check"), copy()]]), &[]), NEW[..2].concat());
+        assert_eq!(added(&ported(vec![vec![other_branch("Test"), copy()]]), &[]), NEW.concat());
+    }
+
+    #[test]
+    fn a_commit_that_the_update_lacks_locates_nothing() {
+        let with = |file| vec![commit("Other", file, NEW)];
+        let half = with("web.c").into_iter().chain(with("renamed.c")).collect();
+        let series = ported(vec![with("same.c"), half]);
+        assert!(series.patches.is_empty());
+        assert!(series.unlocated["0"].contains("no change") && series.unlocated["1"].contains("renamed.c"));
+    }
+}
