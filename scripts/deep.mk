@@ -56,7 +56,7 @@ kernels: ## patches services on the oldest and the newest kernel of the Debian a
 apparmor: setup ## builds and rehearses in an emulated machine with AppArmor's profile for bubblewrap (needs root; some minutes)
 	@SUTURE=$$(scripts/build suture)/suture scripts/apparmor
 
-debian-13: setup ## runs fix on ten daemons and libraries in a Debian 13 system, or on ONLY these (needs root; hours)
+debian-13: setup ## runs fix on ten daemons and libraries in a Debian 13 system, or on ONLY these (needs root; hours); CI runs ONLY=sample
 	@benches/debian-13/run $$(scripts/build suture)/suture target/real/debian-13 $(ONLY)
 
 aarch64: setup ## scans, patches ZooKeeper and joins a fleet in an emulated aarch64 machine (needs root; a quarter of an hour, the first time)

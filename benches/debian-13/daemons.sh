@@ -2,6 +2,32 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 names=(dropbear pound pgbouncer nsd openvpn nginx haproxy exim4 openssl glibc)
 
+# The short form needs an update that is always pending, and a twin that no change of Debian's archive can break.
+# So it builds its own daemon with this system's compiler, and publishes it beside a fix.
+publish_sample() {
+  local suite index tree=/build/reproducible-path/sample-1 list=/etc/apt/sources.list.d/sample.list
+  rm -rf $list ${tree%/*} && mkdir -p $tree && cp -r "$here/sample/." $tree
+  apt-get -qq update
+  apt-get -qq install --no-install-recommends dpkg-dev gcc libc6-dev
+  tar --create --gzip --file ${tree%/*}/sample_1.orig.tar.gz --directory $tree server.c
+  for suite in trixie trixie-security; do
+    cp "$here/sample/debian/changelog" $tree/debian
+    if [ $suite = trixie ]; then sed -i 1,6d $tree/debian/changelog; else echo CVE-2099-0001.patch > $tree/debian/patches/series; fi
+    env -C $tree dpkg-buildpackage --no-sign --no-check-builddeps
+    mkdir -p pool/$suite dists/$suite/main/{binary-amd64,source}
+    cp ${tree%/*}/sample_1.orig.tar.gz pool/$suite && mv ${tree%/*}/sample_1-* pool/$suite
+    dpkg-scanpackages pool/$suite > dists/$suite/main/binary-amd64/Packages
+    dpkg-scansources pool/$suite > dists/$suite/main/source/Sources
+    {
+      printf '%s\n' 'Origin: Debian' "Codename: $suite" "Date: $(date -Ru)" 'Architectures: amd64' 'Components: main' SHA256:
+      for index in main/{binary-amd64/Packages,source/Sources}; do
+        echo " $(sha256sum < "dists/$suite/$index" | cut -c -64) $(wc -c < "dists/$suite/$index") $index"
+      done
+    } > dists/$suite/Release
+    echo "deb [trusted=yes arch=amd64] file:$PWD $suite main" >> $list
+  done
+}
+
 # Usage: describe NAME   Writes the daemon's settings into the current directory. The name is that of the source package.
 # Sets $packages, and the command $start, which stays in the foreground and listens on $port of loopback.
 describe() {
@@ -9,7 +35,8 @@ describe() {
     dropbear) packages=(dropbear-bin) start=(dropbear -F -E -R -p "127.0.0.1:$port") ;;
     pound)
       packages=(pound) start=(pound -e -F -f pound.cfg -p pound.pid)
-      printf '%s\n' ListenHTTP 'Address 127.0.0.1' "Port $port" Service Backend 'Address 127.0.0.1' "Port $((port + 1))" End End End > pound.cfg
+      echo admin:secret > users
+      printf '%s\n' ListenHTTP 'Address 127.0.0.1' "Port $port" Service "BasicAuth \"$PWD/users\"" Backend 'Address 127.0.0.1' "Port $((port + 1))" End End End > pound.cfg
       ;;
     pgbouncer)
       packages=(pgbouncer) start=(pgbouncer -u nobody pgbouncer.ini)
@@ -43,6 +70,7 @@ describe() {
       ;;
     openssl) packages=(openssl) start=(openssl s_server -accept "127.0.0.1:$port" -cert cert.pem -key key.pem -www) ;;
     glibc) packages=(memcached) start=(memcached -u nobody -l 127.0.0.1 -p "$port") ;;
+    sample) packages=(sample) start=(sample "$port") && publish_sample > sample.log 2>&1 ;;
     *) echo "debian-13: $1 is none of ${names[*]}" >&2 && exit 2 ;;
   esac
 }
