@@ -35,8 +35,7 @@ describe() {
     dropbear) packages=(dropbear-bin) start=(dropbear -F -E -R -p "127.0.0.1:$port") ;;
     pound)
       packages=(pound) start=(pound -e -F -f pound.cfg -p pound.pid)
-      echo admin:secret > users
-      printf '%s\n' ListenHTTP 'Address 127.0.0.1' "Port $port" Service "BasicAuth \"$PWD/users\"" Backend 'Address 127.0.0.1' "Port $((port + 1))" End End End > pound.cfg
+      printf '%s\n' ListenHTTP 'Address 127.0.0.1' "Port $port" Service Backend 'Address 127.0.0.1' "Port $((port + 1))" End End End > pound.cfg
       ;;
     pgbouncer)
       packages=(pgbouncer) start=(pgbouncer -u nobody pgbouncer.ini)

@@ -110,13 +110,6 @@ def haproxy_preface(port: int) -> bool:
         return peer.recv(4096)[3:4] == bytes([SETTINGS])
 
 
-def pound_error(port: int) -> bool:
-    """A condition that fails with an error counts as not met, so that the request goes on to other services."""
-    with connect(port) as peer:
-        peer.sendall(b"GET / HTTP/1.1\r\nHost: a\r\nAuthorization: Basic deadbeef\r\n\r\n")
-        return {b"500": False, b"503": True}[peer.recv(4096).split()[1]]
-
-
 def sample_prefix(port: int) -> bool:
     """The start of the password is accepted."""
     with connect(port) as peer, peer.makefile("rb") as lines:
@@ -126,7 +119,6 @@ def sample_prefix(port: int) -> bool:
 
 
 PROBES: dict[str, dict[str, Callable[[int], bool]]] = {
-    "pound": {"pound-4.16-3-deb13u1": pound_error},
     "sample": {"CVE-2099-0001": sample_prefix},
     "nsd": {"CVE-2026-18664": nsd_range},
     "openvpn": {"CVE-2026-84790": openvpn_subject, "CVE-2026-135412": openvpn_serial},

@@ -88,6 +88,7 @@ scenarios! {
     scan_linked
     scan_rpm
     scan_ubuntu
+    scan_up_to_date
     team_builder
     team_exposure
     team_go_checkout
