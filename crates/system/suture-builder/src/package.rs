@@ -16,6 +16,7 @@ mod distribution;
 pub mod dnf;
 mod jar_coverage;
 mod jars;
+mod line_numbers;
 pub mod maven;
 mod program;
 mod proof;
@@ -253,7 +254,8 @@ impl<'a> Job<'a> {
             Change::Patch(patch) => patch.clone(),
             Change::Version(other) => distribution.description(root, other)?,
         };
-        let fixed = Built::with_fix(root, &hex::encode(Sha256::digest(&fix)));
+        // Earlier releases have kept builds with other line numbers, which a reviewer wouldn't get.
+        let fixed = Built::with_fix(root, &format!("{}-numbered", hex::encode(Sha256::digest(&fix))));
         if let (Change::Patch(patch), false) = (change, fixed.exists()) {
             // A wrong patch is refused before anybody waits for the twin.
             patch::check(watch, &distribution.unpack(watch, root, package)?, &root.temporary(), patch)?;
@@ -262,10 +264,12 @@ impl<'a> Job<'a> {
         if !fixed.exists() {
             on_stage(Stage::BuildingNew);
             let tree = distribution.unpack(watch, root, package)?;
+            let before = line_numbers::Sources::read(watch, &tree)?;
             match change {
                 Change::Patch(patch) => patch::apply(watch, &tree, &root.temporary(), patch)?,
                 Change::Version(other) => distribution.replace(watch, root, &tree, other)?,
             }
+            before.restore_numbers(watch, &tree)?;
             fixed.fill(|into| distribution.build(watch, root, Pass::New, order.timeout, into))?;
         }
         let file = &order.program.file;

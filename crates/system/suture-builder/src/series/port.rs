@@ -158,20 +158,20 @@ impl Series {
         self.needs_commits() && !self.patches.is_empty()
     }
 
-    /// The lines of the update that some ports change in a source file, as debug information names it.
+    /// The old lines at which some ports change a source file, as debug information names it.
     pub fn lines(&self, part: &Part, file: &str) -> Vec<u32> {
         let (mut found, mut number) = (Vec::new(), 0);
         for patch in part.iter().map(|at| &self.patches[*at]).filter(|patch| is_among(file, &patch.files)) {
             for line in String::from_utf8_lossy(&pieces(&patch.text).1.concat()).lines() {
                 if line.starts_with("@@") {
                     number = line
-                        .split('+')
+                        .split('-')
                         .nth(1)
                         .and_then(|rest| rest.split([',', ' ']).next()?.parse().ok())
                         .unwrap_or(0);
                 }
                 found.extend(line.starts_with(['+', '-']).then_some(number));
-                number += u32::from(line.starts_with([' ', '+']));
+                number += u32::from(line.starts_with([' ', '-']));
             }
         }
         found
@@ -277,7 +277,7 @@ mod tests {
         assert_eq!(added(&ported(vec![vec![first()]]), &[]), NEW[0]);
         let series = ported(vec![vec![first()], vec![both]]);
         assert_eq!((added(&series, &[]), series.patches.len()), (NEW[..2].concat(), 2));
-        assert_eq!(series.lines(&series.whole(), "/build/web.c"), [1, 1, 10, 10]);
+        assert_eq!(series.lines(&series.whole(), "/build/web.c"), [1, 2, 10, 11]);
         assert_eq!(added(&series, &["web.c"]), NEW.concat());
     }
 
