@@ -1,4 +1,4 @@
-# An emulated aarch64 machine for a scenario. It has a JVM, Suture, and the directory `shared` as /work.
+# An emulated aarch64 machine for a scenario. It has a JVM, apt, Suture, and the directory `shared` as /work.
 # shellcheck shell=bash
 SHELL_PORT=2300
 MODULES=(virtio_ring virtio virtio_mmio failover net_failover virtio_net)
@@ -16,18 +16,21 @@ boot() {
   install /dev/stdin "$root/init" << END
 #!/bin/busybox sh
 /bin/busybox --install -s /bin
-mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev
+# A sandbox can't be made on the kernel's first root.
+[ -e /mnt/moved ] || { mkdir -p /mnt && touch /mnt/moved && mount --bind / /mnt && cd /mnt && /bin/busybox mount --move . / && exec /bin/busybox chroot . /init; }
+mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev; ln -s /proc/self/fd /dev/fd
 for module in ${MODULES[*]}; do [ ! -e /modules/\$module.ko ] || insmod /modules/\$module.ko; done
 ip link set lo up; ip link set eth0 up; ip address add 10.0.2.15/24 dev eth0
-hostname arm1; echo '127.0.0.1 localhost arm1' > /etc/hosts; echo root:x:0:0::/root:/bin/sh > /etc/passwd
+hostname arm1; echo '127.0.0.1 localhost arm1' > /etc/hosts; printf '%s\n' root:x:0:0::/root:/bin/sh nobody:x:65534:65534::/:/bin/sh > /etc/passwd
+touch /var/lib/dpkg/status
 ln -s /usr/lib/jvm/java-17-openjdk-arm64/bin/java /usr/local/bin
-export HOME=/root PATH=/usr/local/bin:/usr/bin:/bin
+export HOME=/root PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin
 cd /work
 nc -ll -p 7443 -e nc 10.0.2.2 7443 &
 exec nc -ll -p $SHELL_PORT -e sh
 END
   for directory in "$AARCH64/guest" "$root"; do
-    (cd "$directory" && find . -path ./usr/share -prune -o -print | cpio --quiet --create --format newc)
+    (cd "$directory" && find . -path './usr/share/*' ! -path './usr/share/dpkg*' -prune -o -print | cpio --quiet --create --format newc)
   done > initrd
   for port in $SHELL_PORT "$@"; do forwards+=,hostfwd=tcp:127.0.0.1:$((10000 + port))-:$port; done
   "$AARCH64/bin/qemu" -M virt,gic-version=3 -cpu neoverse-n1 -m 2048 -nodefaults -display none -serial file:/var/log/console.log \

@@ -28,6 +28,17 @@ END
 done
 suture diff --old old --new new -o shared/native.delta > /dev/null
 
+go_library v1.0.1 fixed
+
+mkdir shared/archive
+for release in 1.0-1:vulnerable:'First release.' 1.1-1:fixed:'Fix CVE-2099-0003.'; do
+  IFS=: read -r version answer change <<< "$release"
+  c_source "$answer" | "$AARCH64/bin/gcc" -O2 -static -o cserver -x c -
+  CPU=arm64 deb cserver "$version" "$change" cserver:/usr/bin/cserver
+done
+mv cserver_*.deb shared/archive
+env -C shared/archive dpkg-scanpackages --multiversion . > shared/archive/Packages
+
 maven_release 1.0.0 <<< 'public class Answer { public static String text() { return "vulnerable"; } }'
 java_daemon
 cp ./*.jar shared/lib
@@ -44,6 +55,20 @@ prints "can't patch machine code on aarch64"
 exits 4 guest suture apply native.delta --pid "$GUEST_PID"
 prints "can't patch machine code on aarch64"
 guest kill "$GUEST_PID"
+
+echo '== A package is upgraded and restarted, and taken back.'
+guest_answers() { [ "$(guest nc 127.0.0.1 7001)" = "$1" ]; }
+guest sh -c 'echo "deb [trusted=yes] file:/work/archive ./" > /etc/apt/sources.list'
+exits 0 guest dpkg --install archive/cserver_1.0-1_arm64.deb
+guest_daemon respawn /usr/bin/cserver
+eventually guest_answers vulnerable
+# The guest has no security archive, which is a gap.
+exits 1 guest suture fix "$GUEST_PID" --advisories advisories --yes --restart-with /usr/local/bin/respawn --probation 1s
+guest_answers fixed
+exits 0 guest suture fix --undo --restart
+guest_answers vulnerable
+exits 0 guest suture leave --yes
+guest sh -c 'kill "$(cat /run/respawn)"'
 
 echo "== ZooKeeper gets the fix of CVE-2024-23944, and loses it again."
 probe() { command java -XX:TieredStopAtLevel=1 -cp "$AARCH64/zookeeper" Probe 127.0.0.1 12181 "$1"; }
@@ -69,7 +94,7 @@ installed=(/usr/lib/jvm/java-*-openjdk-amd64/bin/java)
 supervised "${installed[0]}" -Xmx32m -cp "$WORK/lib/*" Server
 guest_daemon respawn "$java -cp '/work/lib/*' Server"
 # Usage: both_answer TEXT
-both_answer() { answers "$1" && [ "$(guest nc 127.0.0.1 7001)" = "$1" ]; }
+both_answer() { answers "$1" && guest_answers "$1"; }
 # Usage: is_closed ID   The guest has no package database, so its libraries are gaps.
 is_closed() { exits 1 suture exposure "$1" && prints "$1 is closed"; }
 eventually both_answer vulnerable
@@ -93,4 +118,13 @@ exits 0 suture rollout start "$restart" --reason 'The window is open.'
 exits 0 timeout 10m suture rollout watch "$restart"
 eventually both_answer fixed
 eventually is_closed CVE-2099-0002
+
+echo "== The guest's Go program is rebuilt on this machine, which can't rehearse its restart."
+exits 0 guest suture leave --yes
+guest_daemon respawn /work/goserver
+eventually guest_answers vulnerable
+exits 0 guest suture join "$NODE_TOKEN" --daemon goserver
+exits 3 suture propose goserver --plan plan.toml --json
+prints 'rehearsing the restart of goserver'
+json '.restarts[0].progress.failed | contains("Exec format error")'
 echo 'aarch64: all checks have passed'

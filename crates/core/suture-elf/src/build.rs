@@ -74,7 +74,20 @@ pub struct Segment {
 impl<'d> Build<'d> {
     /// Reads the tables of the file `data`. Fails for anything but a linked x86-64 ELF file.
     pub fn parse(data: &'d [u8]) -> Result<Self, ElfError> {
-        let header = header(data)?;
+        let header = header(data, &[elf::EM_X86_64.0])?;
+        let mut build = Self::without_code(header, data)?;
+        build.read_relocations(&header.sections(ENDIAN, data)?, data)?;
+        build.slots = linkage::slots(&build);
+        build.stubs = linkage::stubs(&build);
+        Ok(build)
+    }
+
+    /// Reads only its sections, segments and symbols. These are the same for aarch64, so it takes such a file too.
+    pub fn parse_layout(data: &'d [u8]) -> Result<Self, ElfError> {
+        Self::without_code(header(data, &[elf::EM_X86_64.0, elf::EM_AARCH64.0])?, data)
+    }
+
+    fn without_code(header: &'d Header, data: &'d [u8]) -> Result<Self, ElfError> {
         let sections_table = header.sections(ENDIAN, data)?;
         let mut sections = Vec::with_capacity(sections_table.len());
         for (index, raw) in sections_table.enumerate() {
@@ -123,9 +136,6 @@ impl<'d> Build<'d> {
             interpreted,
         };
         build.id = build.find_build_id();
-        build.read_relocations(&sections_table, data)?;
-        build.slots = linkage::slots(&build);
-        build.stubs = linkage::stubs(&build);
         Ok(build)
     }
 
@@ -345,13 +355,13 @@ impl<'d> Build<'d> {
     }
 }
 
-fn header(data: &[u8]) -> Result<&Header, ElfError> {
+fn header<'d>(data: &'d [u8], machines: &[u16]) -> Result<&'d Header, ElfError> {
     let ident = data.get(..20).ok_or_else(|| ElfError::Malformed("it ends within its header".to_owned()))?;
     if !ident.starts_with(b"\x7fELF") {
         return Err(ElfError::Malformed("it does not begin with the ELF mark".to_owned()));
     }
     let machine = u16::from_le_bytes([ident[18], ident[19]]);
-    if ident[4] != elf::ELFCLASS64.0 || ident[5] != elf::ELFDATA2LSB.0 || machine != elf::EM_X86_64.0 {
+    if ident[4] != elf::ELFCLASS64.0 || ident[5] != elf::ELFDATA2LSB.0 || !machines.contains(&machine) {
         let bits = if ident[4] == elf::ELFCLASS64.0 { 64 } else { 32 };
         let name =
             if machine == elf::EM_AARCH64.0 { "aarch64".to_owned() } else { format!("machine {machine}") };

@@ -103,7 +103,11 @@ impl Checkout {
         file: &LoadedFile,
         advisories: &Advisories,
     ) -> (Rebuild, Vec<FoundVersion>) {
-        let (mut file, mut shown, mut obstacle) = (file.clone(), Vec::new(), None);
+        let is_for_arm = file.linked.as_ref().is_some_and(|linked| linked.arch == "arm64");
+        let mut obstacle = (is_for_arm && !self.0.is_empty()).then(|| {
+            "it was built in a checkout, and Suture repeats such a build only for x86-64".to_owned()
+        });
+        let (mut file, mut shown) = (file.clone(), Vec::new());
         for Identified { module, versions, evidence, is_recorded, is_published } in self.0.iter().rev() {
             let gap = file.gaps.iter().position(|gap| gap.subject == *module);
             let stated = file
@@ -152,7 +156,7 @@ fn search(file: &LoadedFile, path: &Path, kept: &Path, progress: &dyn Progress) 
     };
     let announce =
         &mut |module: &str| progress.step(&format!("{}: looking for the release of {module}", file.path));
-    let found = Recipe::of(&content).map(|recipe| recipe.identify(announce)).unwrap_or_default();
+    let found = Recipe::of_any_cpu(&content).map(|recipe| recipe.identify(announce)).unwrap_or_default();
     suture_builder::cache::prune(suture_os::files::directory_of(kept), suture_builder::cache::UNUSED_MAX);
     // Without the file, the next scan searches again.
     let _ = write(kept, 0o644, serde_json::json!(found).to_string());

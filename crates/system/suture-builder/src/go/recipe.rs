@@ -14,13 +14,14 @@ use super::modules::{Linked, is_path, is_release};
 use crate::error::{BuildError, GoError};
 use crate::wrappers::quoted;
 
-const VARIABLES: [&str; 9] = [
+const VARIABLES: [&str; 10] = [
     "CGO_ENABLED",
     "CGO_CFLAGS",
     "CGO_CPPFLAGS",
     "CGO_CXXFLAGS",
     "CGO_LDFLAGS",
     "GOAMD64",
+    "GOARM64",
     "GOEXPERIMENT",
     "GOFIPS140",
     "GOOS",
@@ -47,9 +48,23 @@ pub struct Recipe<'d> {
 }
 
 impl<'d> Recipe<'d> {
-    /// Reads the record of a program.
+    /// Reads the record of a program that can have a twin.
     pub fn of(program: &'d [u8]) -> Result<Self, BuildError> {
-        let build = Build::parse(program).map_err(|error| match error {
+        Self::read(program, Build::parse(program))
+    }
+
+    /// The same for a program that is only identified or replaced, and so may be for aarch64.
+    pub fn of_any_cpu(program: &'d [u8]) -> Result<Self, BuildError> {
+        Self::read(program, Build::parse_layout(program))
+    }
+
+    /// Whether it is for aarch64, where no twin can be proven function by function.
+    pub(crate) fn is_for_arm(&self) -> bool {
+        self.info.setting("GOARCH") == Some("arm64")
+    }
+
+    fn read(program: &'d [u8], build: Result<Build<'d>, ElfError>) -> Result<Self, BuildError> {
+        let build = build.map_err(|error| match error {
             ElfError::WrongArchitecture(cpu) => GoError::OtherCpu(cpu),
             _ => GoError::NoRecord,
         })?;
@@ -215,6 +230,7 @@ impl<'d> Recipe<'d> {
         end: &str,
     ) -> Result<String, BuildError> {
         settings.insert(0, ("GOTOOLCHAIN", self.info.toolchain().to_owned()));
+        settings.extend(self.is_for_arm().then(|| ("GOARCH", "arm64".to_owned())));
         let words = |are_flags: bool| {
             let chosen = settings.iter().filter(move |(name, _)| name.starts_with('-') == are_flags);
             chosen.map(|(name, value)| format!("{name}={}", plain_or_quoted(value)))

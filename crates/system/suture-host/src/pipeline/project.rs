@@ -25,7 +25,8 @@ pub(super) fn run(
     let findings =
         recorded.filter(|_| run.is_none()).map(|recipe| recipe.find(versions, own_tree.as_deref()));
     let recipe = || {
-        Ok::<_, BuildError>(recorded.ok_or(GoError::NoRecord)?.with(findings.as_deref().unwrap_or_default()))
+        let recipe = Recipe::of(running.as_deref().unwrap_or_default())?;
+        Ok::<_, BuildError>(recipe.with(findings.as_deref().unwrap_or_default()))
     };
     let run = run.clone().map_or_else(|| recipe()?.command(own_tree.is_some()), Ok).map_err(failed)?;
     let tree = Tree::of(own_tree.as_deref(), running.as_deref(), &run)?;

@@ -13,7 +13,7 @@ changelog() {
     "$1" "$2" "$CODENAME" "$3" "$MAINTAINER" "$(date -R)" "$older" | tee "$file"
 }
 
-# Usage: [FIELD='Depends: a'] deb NAME VERSION CHANGE FILE:INSTALLED_PATH...   Makes NAME_VERSION_amd64.deb.
+# Usage: [FIELD='Depends: a'] [CPU=arm64] deb NAME VERSION CHANGE FILE:INSTALLED_PATH...   Makes NAME_VERSION_amd64.deb.
 deb() {
   local tree pair
   tree=$(mktemp -d)
@@ -21,7 +21,7 @@ deb() {
   mkdir -p "$tree/DEBIAN" "$tree/usr/share/doc/$1"
   for pair in "${@:4}"; do install -D "${pair%%:*}" "$tree${pair#*:}"; done
   changelog "$1" "$2" "$3" | gzip > "$tree/usr/share/doc/$1/changelog.Debian.gz"
-  printf '%s\n' "Package: $1" "Version: $2" 'Architecture: amd64' "Maintainer: $MAINTAINER" 'Description: test package' \
+  printf '%s\n' "Package: $1" "Version: $2" "Architecture: ${CPU:-amd64}" "Maintainer: $MAINTAINER" 'Description: test package' \
     ${FIELD:+"$FIELD"} > "$tree/DEBIAN/control"
   (cd "$tree" && find . -type f ! -path './DEBIAN/*' -printf '%P\0' | xargs -0 md5sum > DEBIAN/md5sums)
   dpkg-deb -Znone --build "$tree" "$WORK" > /dev/null

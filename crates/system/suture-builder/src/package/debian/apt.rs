@@ -24,6 +24,8 @@ use crate::tree;
 /// The directory of the cache with downloaded packages.
 const KEPT: &str = "packages";
 
+const OWN_ENDING: &str = if cfg!(target_arch = "aarch64") { "arm64.deb" } else { "amd64.deb" };
+
 /// apt reads the system's settings, for its proxies. The system's hooks must not run for a root.
 ///
 /// A recursive installation would hand dpkg a temporary directory, which its sandbox lacks.
@@ -259,8 +261,8 @@ fn offer(root: &Root, name: &str, file: &Path) -> io::Result<PathBuf> {
 pub(super) fn find_deb(directory: &Path, name: &str, version: Option<&str>) -> Option<PathBuf> {
     let is_it = |path: &PathBuf| {
         let file = path.file_name().unwrap_or_default().to_string_lossy().replace("%3a", ":");
-        matches!(file.split('_').collect::<Vec<_>>()[..], [found, of, "amd64.deb" | "all.deb"]
-            if found == name && version.is_none_or(|version| without_epoch(version) == without_epoch(of)))
+        matches!(file.split('_').collect::<Vec<_>>()[..], [found, of, end]
+            if found == name && [OWN_ENDING, "all.deb"].contains(&end) && version.is_none_or(|version| without_epoch(version) == without_epoch(of)))
     };
     fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path()).filter(is_it).max()
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use semver::Version;
+use suture_elf::Build;
 use suture_fleet_api::software::Component;
 
 use crate::go::modules::{STANDARD, fetch, number, spelt};
@@ -34,7 +35,7 @@ pub(super) fn build(
         .as_ref()
         .ok_or_else(|| failed(format!("this machine doesn't have that build of {}", program.path)))?;
     let running = fs::read(copy).map_err(failed)?;
-    let (recipe, tree) = (Recipe::of(&running)?, tempfile::tempdir().map_err(failed)?);
+    let (recipe, tree) = (Recipe::of_any_cpu(&running)?, tempfile::tempdir().map_err(failed)?);
     let stated = program.changes.iter().map(|(from, _)| (from.name.clone(), from.version.clone()));
     let findings = recipe.find(&stated.collect(), None);
     let recipe = recipe.with(&findings);
@@ -69,17 +70,29 @@ pub(super) fn build(
     let run = format!("GOTOOLCHAIN={toolchain} {}", restamped(&rest, &before, &versions.modules[0].1));
     versions.write(tree.path())?;
     on_step(&format!("building {} {} with {toolchain}", versions.modules[0].0, versions.modules[0].1));
-    let new = watched(&mut |_| (), |watch, _| {
+    let (main, release) = &versions.modules[0];
+    let new = compile(&recipe, tree.path(), (main, release), &toolchain, &run)?;
+    fs::write(&sides[0], &running).and_then(|()| fs::write(&sides[1], new)).map(|()| None).map_err(failed)
+}
+
+/// Runs a build command in a tree that has only a `go.mod`.
+fn compile(
+    recipe: &Recipe<'_>,
+    tree: &Path,
+    (main, release): (&str, &str),
+    toolchain: &str,
+    run: &str,
+) -> Result<Vec<u8>, BuildError> {
+    watched(&mut |_| (), |watch, _| {
         // A build loads the module graph lazily, and would ignore what a raised library requires.
-        let (main, release) = &versions.modules[0];
         let script = format!(
             "GOWORK=off go get {} && {}",
             quoted(format!("{main}@{release}").as_ref()),
             recipe.download(false)
         );
         let mut download = crate::sandbox::downloader("sh");
-        tool::run(watch, download.args(["-c", &script]).env("GOTOOLCHAIN", &toolchain).current_dir(&tree))?;
-        let (source, artifact) = (tree.path().canonicalize().map_err(failed)?, recipe.artifact());
+        tool::run(watch, download.args(["-c", &script]).env("GOTOOLCHAIN", toolchain).current_dir(tree))?;
+        let (source, artifact) = (tree.canonicalize().map_err(failed)?, recipe.artifact());
         let mut scratch = Scratch::new(
             watch,
             &source,
@@ -88,15 +101,14 @@ pub(super) fn build(
             FlagMode::recorded(None),
             true,
         )?;
-        Isolated::new(watch, &scratch, &order(&source, &run, &artifact, &recipe))?.prepare(
+        Isolated::new(watch, &scratch, &order(&source, run, &artifact, recipe))?.prepare(
             watch,
             &mut scratch,
             &[],
         )?;
-        command::run(watch, &scratch, &run, "of the new release")?;
+        command::run(watch, &scratch, run, "of the release")?;
         artifact::read(&scratch, &artifact).map_err(failed)
-    })?;
-    fs::write(&sides[0], &running).and_then(|()| fs::write(&sides[1], new)).map(|()| None).map_err(failed)
+    })
 }
 
 fn order<'a>(source: &'a Path, run: &'a str, artifact: &'a Path, recipe: &'a Recipe<'a>) -> Order<'a> {
@@ -121,6 +133,23 @@ fn recorded_command(recipe: &Recipe<'_>, on_step: &mut dyn FnMut(&str)) -> Resul
     }
     recipe.write_tree(tree.path())?;
     on_step("rebuilding the running release, to find its linker options");
+    if recipe.is_for_arm() {
+        let (main, _) = recipe.modules()[0];
+        let made = compile(
+            recipe,
+            tree.path(),
+            (main.path, main.version),
+            recipe.info.toolchain(),
+            &recipe.stamped_command(false, &[])?,
+        )?;
+        return if has_same_contents(&made, recipe.program) {
+            recipe.stamped_command(false, &[])
+        } else {
+            Err(failed(
+                "a new build of its running release differs from it, and Suture can find linker options only for x86-64",
+            ))
+        };
+    }
     let builds =
         Builds::start_sandboxed(order(tree.path(), &run, &recipe.artifact(), recipe), b"", &mut |_| ())?;
     match builds.proof.as_ref().map(|proof| (&proof.other_data, &proof.stamps)) {
@@ -131,6 +160,16 @@ fn recorded_command(recipe: &Recipe<'_>, on_step: &mut dyn FnMut(&str)) -> Resul
         Some((None, stamps)) if !recipe.is_repeatable() => recipe.stamped_command(false, stamps),
         _ => Ok(builds.run),
     }
+}
+
+/// Whether two programs have the same loaded sections, apart from their build-ids.
+fn has_same_contents(one: &[u8], other: &[u8]) -> bool {
+    let contents = |program| {
+        let build = Build::parse_layout(program).ok()?;
+        let loaded = build.sections().iter().filter(|own| own.address != 0 && !own.name.starts_with(".note"));
+        Some(loaded.map(|own| (own.address, own.data)).collect::<Vec<_>>())
+    };
+    contents(one).is_some_and(|own| Some(own) == contents(other))
 }
 
 /// Gives the new version to each `-X` that has stated the old one.
