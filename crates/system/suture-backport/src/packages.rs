@@ -68,7 +68,7 @@ fn commits(
     // An advisory's link may be another part of the fix, but by itself it proves nothing.
     match repositories.resolve(&fix.commits, fixed) {
         Ok([inside, _]) if !found.is_empty() => found.extend(inside),
-        Err(error @ PortError::NoCommit { .. }) if found.is_empty() => return Err(error),
+        Err(error @ PortError::NoCommit { .. }) => return Err(error),
         _ => {}
     }
     let mut seen = BTreeSet::new();

@@ -36,7 +36,7 @@ grown=$(change 'Count more' state.c 's/long used/long limit, used/; s/"open"/"cl
 change 'Add another strict mode' modes.c 's/"open"/is_strict ? "closed" : "open"/' > /dev/null
 inlined=$(change 'Be stricter' modes.c 's/mode(0)/mode(1)/')
 change 'Fix CVE-2099-0002' checks.c '/named/s/open/closed/' > /dev/null
-UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5}.'
+UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5,6}.'
 publish release 1.0-1/*
 publish security 1.1-1/*
 cache_base_system
@@ -56,9 +56,11 @@ echo "== The tag shows the release's commits, and the tracker names others."
 git -C upstream tag v1.1
 mkdir $ADVISORIES/CVE
 printf 'CVE-2099-%s\n\t- cserver 1.1-1\n\tNOTE: %s\n\tNOTE: Fixed by: %s (v1.1)\n' \
-  0001 "Introduced with: $unrelated" "$tracked" 0004 https://example.org/news "$grown" 0005 https://example.org/news "$inlined" > $ADVISORIES/CVE/list
+  0001 "Introduced with: $unrelated" "$tracked" 0004 https://example.org/news "$grown" 0005 https://example.org/news "$inlined" 0006 https://example.org/news "$tracked" > $ADVISORIES/CVE/list
+# A link that can't be followed may be the other half of a fix.
+EDIT=".references = [{type: \"FIX\", url: \"${tracked/upstream/missing}\"}]" advisory CVE-2099-0006 Debian:12 cserver 0 1.1-1
 exits 3 suture fix cserver --yes --probation 1s --json
-states patched patched open open patched
+states patched patched open open patched open
 json '[.updates[].fates[].why // empty] | (.[0] | contains("names its fix")) and (.[1] | contains("state"))'
 answers 'closed closed open open closed old'
 exits 0 suture fix --undo --yes
