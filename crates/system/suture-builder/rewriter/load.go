@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"go/ast"
+	"go/build"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -165,13 +167,14 @@ func (p *program) unit(path string) *unit {
 func (u *unit) parse() (trees []*ast.File) {
 	var paths []string
 	for _, name := range append(append([]string{}, u.GoFiles...), u.CgoFiles...) {
-		paths = append(paths, filepath.Join(u.Dir, name))
+		path := filepath.Join(u.Dir, name)
+		if _, isChanged := u.program.Before[path]; !isChanged || !u.program.isOld {
+			paths = append(paths, path)
+		}
 	}
 	for path := range u.program.Before {
-		if u.program.isOld && filepath.Dir(path) == u.Dir && !strings.HasSuffix(path, "_test.go") {
-			if _, err := os.Stat(path); err != nil {
-				paths = append(paths, path)
-			}
+		if u.program.isOld && filepath.Dir(path) == u.Dir && u.program.wasBuilt(path) {
+			paths = append(paths, path)
 		}
 	}
 	sort.Strings(paths)
@@ -189,6 +192,15 @@ func (u *unit) parse() (trees []*ast.File) {
 		}
 	}
 	return trees
+}
+
+// wasBuilt reports whether the old build has a file that the fix changes or removes. `go list` sees only the fixed tree.
+func (r *request) wasBuilt(path string) bool {
+	context := build.Default
+	context.BuildTags = strings.FieldsFunc(r.Tags, func(letter rune) bool { return letter == ',' || letter == ' ' })
+	context.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(r.Before[path])), nil }
+	matches, err := context.MatchFile(filepath.Split(path))
+	return (matches || err != nil) && !strings.HasSuffix(path, "_test.go")
 }
 
 // symbol returns the linker's name for a declaration.

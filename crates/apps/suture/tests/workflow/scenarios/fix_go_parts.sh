@@ -118,6 +118,13 @@ func (c *Counter) Count(text string) (n int) {
 	return n
 }
 END
+# The fix also removes a file that this build never had, whose function would be a duplicate.
+install -D /dev/stdin modules/example.org/tagged@v1.0.0/other.go <<< $'//go:build go1.99\n\npackage tagged\nfunc word() string { return "" }'
+CONSTRAINT='//go:build !go1.99' library tagged '""' '" tagged"' << 'END'
+//go:noinline
+func word() string { return "" }
+func Text() string { return word() }
+END
 # The release before the fix adds a method, and the advisory names only a caller of the fixed function.
 source=$'package later\ntype Kind int\n//go:noinline\nfunc word() string { return "" }\n//go:noinline\nfunc Text() string { return word() }'
 method=$'\nfunc (Kind) String() string { return "kind" }'
@@ -156,7 +163,7 @@ func serve(client int) {
 		text += " checked"
 	}
 	if counter.Count("aba") == 2 {
-		text += " unique" + later.Text()
+		text += " unique" + later.Text() + tagged.Text()
 	}
 	if copied.Check(number) && number < inlined.Limit() && inlined.Check(number) && generic.Check(number, 0) && generic.Plain(number) && number < constant.Limit && constant.Check(number) && buffer.Last == 1 {
 		text += " accepted"
@@ -183,6 +190,7 @@ fate loop live
 fate called live
 fate unique live
 fate later live
+fate tagged live
 fate copied open 'it is inlined into main.serve'
 fate inlined open 'can be inlined'
 fate generic open 'is generic'
@@ -190,9 +198,9 @@ fate constant open 'its value changes'
 fate layout open 'layout or signature changes'
 fate escape open 'keeps or changes an argument'
 fate method open 'calls Wipe through an interface'
-json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(7) | true]'
+json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(8) | true]'
 json 'all(.restarts[]; .state != "offered")'
-answers 'denied set known added checked unique later accepted'
+answers 'denied set known added checked unique later tagged accepted'
 exits 0 suture fix --undo
 answers 'unset accepted'
 stop
@@ -203,4 +211,4 @@ start stripped
 exits 3 suture fix stripped --yes --probation 1s --json
 fate plain live
 fate variable open 'no rebuilt code shows where'
-answers 'denied unset known added checked unique later accepted'
+answers 'denied unset known added checked unique later tagged accepted'
