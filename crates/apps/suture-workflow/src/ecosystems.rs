@@ -119,14 +119,14 @@ pub(crate) trait Registry: Identifier {
     /// The program and the fix for the build pipeline.
     fn request(&self, job: &Job<'_>) -> Result<Subject, Failure>;
 
-    /// The request to port single fixes, each named with its component. Only a JVM can be a witness.
+    /// The request to port single fixes, each named with its component.
     fn port(
         &self,
         job: &Job<'_>,
         fixes: Vec<(String, FixLocation)>,
-        _witnesses: Vec<i32>,
+        witnesses: Vec<i32>,
     ) -> Result<Subject, Failure> {
-        job.project_with(ProjectFix::Advised(fixes)).map(Subject::Project)
+        job.project_with(ProjectFix::Advised { fixes, witnesses }).map(Subject::Project)
     }
 
     /// The published source change, for a fix of which the pipeline has no diff.

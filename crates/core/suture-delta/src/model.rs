@@ -18,7 +18,7 @@ use crate::report::Report;
 pub use crate::schema::{
     SCHEMA, SCHEMA_CONVERTED, SCHEMA_ENTERED, SCHEMA_EXPECTED, SCHEMA_EXPORTS, SCHEMA_FOLLOWED, SCHEMA_GO,
     SCHEMA_HOLDERS, SCHEMA_JVM, SCHEMA_LOOPS, SCHEMA_MARKED, SCHEMA_MARKS_TOLD, SCHEMA_NEWEST,
-    SCHEMA_OLD_STATE, SCHEMA_ON_LOAD, SCHEMA_OWN_UNWINDER, SCHEMA_SCHEDULER,
+    SCHEMA_OBJECTS, SCHEMA_OLD_STATE, SCHEMA_ON_LOAD, SCHEMA_OWN_UNWINDER, SCHEMA_SCHEDULER,
 };
 
 /// The changes to one build.
@@ -112,7 +112,10 @@ impl Delta {
             matches!(reference.resolution, Resolution::Absent { .. } | Resolution::Chosen { .. })
         };
         let mut relocations = self.sections.iter().flat_map(|section| &section.relocations);
-        if self.meta.report.kept_by_frames().any(|run| !run.holders.is_empty()) {
+        let holders = || self.meta.report.kept_by_frames().flat_map(|run| &run.holders);
+        if holders().any(|holder| holder.objects.is_some() || !holder.code.is_empty()) {
+            SCHEMA_OBJECTS
+        } else if holders().next().is_some() {
             SCHEMA_HOLDERS
         } else if self.meta.report.kept_by_frames().next().is_some() {
             SCHEMA_LOOPS

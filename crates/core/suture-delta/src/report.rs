@@ -163,16 +163,31 @@ impl AlreadyRun {
         Self { function: function.into(), why: why.into(), loops: Vec::new(), holders: Vec::new() }
     }
 
+    /// The same with the addresses of a process that has the old build at this bias.
+    #[must_use]
+    pub fn at(&self, bias: u64) -> Self {
+        let mut moved = self.clone();
+        for own in moved.loops.iter_mut().chain(moved.holders.iter_mut().map(|holder| &mut holder.range)) {
+            (own.start, own.end) = (own.start.wrapping_add(bias), own.end.wrapping_add(bias));
+        }
+        moved
+    }
+
+    /// Whether the results are in objects that a library prepares on their first use.
+    pub fn is_in_objects(&self) -> bool {
+        self.holders.iter().any(|holder| holder.objects.is_some())
+    }
+
     /// The finding and its consequence, for a reviewer.
     pub fn warning(&self) -> String {
         format!("{} {}, so the patch alone does not protect a running process", self.function, self.why)
     }
 }
 
-/// A variable that is filled on demand, such as a cache or the guard of a lazy value.
+/// What a program fills on demand, such as a cache, the guard of a lazy value, or its templates.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holder {
-    /// Its addresses in the old build.
+    /// The addresses of its variable in the old build.
     pub range: Range,
     /// Its content while it is empty. Zeros follow.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -180,6 +195,23 @@ pub struct Holder {
     /// Whether it points to a map of Go, whose first word counts its entries.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_map: bool,
+    /// If it has no variable, the objects that stand for one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub objects: Option<Objects>,
+    /// A digest of the new code whose results it gets. A patch with the same one leaves no old state there.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub code: String,
+}
+
+/// The objects of one type on Go's heap. The heap has no types, so each is known by a pointer to itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Objects {
+    /// In bytes.
+    pub size: u64,
+    /// The offset of that pointer.
+    pub own: u64,
+    /// The offset of a byte that is set before the object gets a result, and stays set.
+    pub flag: u64,
 }
 
 impl Holder {
@@ -193,7 +225,14 @@ impl Holder {
         let initial = &initial[..initial.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)];
         let range = Range { start: address, end: address.checked_add(len)? };
         (address != 0 && (1..=Self::LEN_MAX).contains(&len) && initial.len() <= Self::INITIAL_LEN_MAX)
-            .then(|| Self { range, initial: initial.to_vec(), is_map })
+            .then(|| Self { range, initial: initial.to_vec(), is_map, objects: None, code: String::new() })
+    }
+}
+
+impl From<Objects> for Holder {
+    fn from(objects: Objects) -> Self {
+        let (range, objects) = (Range { start: 0, end: 0 }, Some(objects));
+        Self { range, initial: Vec::new(), is_map: false, objects, code: String::new() }
     }
 }
 

@@ -34,5 +34,7 @@ pub const SCHEMA_ON_LOAD: u32 = 14;
 pub const SCHEMA_LOOPS: u32 = 15;
 /// The version of a delta with results that a process lacks if some variables are empty.
 pub const SCHEMA_HOLDERS: u32 = 16;
+/// The version of a delta whose holders are objects on Go's heap, or name the code that fills them.
+pub const SCHEMA_OBJECTS: u32 = 17;
 /// The newest version.
-pub const SCHEMA_NEWEST: u32 = SCHEMA_HOLDERS;
+pub const SCHEMA_NEWEST: u32 = SCHEMA_OBJECTS;

@@ -32,6 +32,7 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{AlreadyRun, DataChange, Parked};
 use suture_diff::Options;
 
+pub(crate) use self::old_state::{ESCAPER, InLoops};
 use crate::link_map::Id;
 use crate::names;
 use crate::program::{Program, refusal};
@@ -67,7 +68,7 @@ pub(crate) struct Changes<'p, 'd> {
     pub(crate) parked: Parked,
     pub(crate) with_other_fields: BTreeSet<String>,
     pub(crate) already_run: Vec<AlreadyRun>,
-    pub(crate) in_loops: Vec<old_state::InLoops>,
+    pub(crate) in_loops: Vec<InLoops>,
     pub(crate) stores: Stores,
     pub(crate) data: Vec<DataChange>,
     pub(crate) notes: Vec<String>,
@@ -140,7 +141,7 @@ impl<'p, 'd> Changes<'p, 'd> {
         add_unrelated(&mut refusals, later.concat());
         let state = old_state::find(&edits, &functions, &variables.overwritten, !options.below.is_empty());
         let stores = if refusals.is_empty() { stores::find(&edits, start.hooks) } else { Stores::default() };
-        let parked = parked::find(&edits, &functions, &awaited);
+        let parked = parked::find(&edits, &functions, &awaited, &state.in_loops);
         drop(edits);
         let waits = [(old, "on"), (new, "off")].into_iter().zip(&awaited).flat_map(|((program, switch), all)| {
             all.iter().map(move |(id, Wait { why, .. })| {

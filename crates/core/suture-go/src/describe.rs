@@ -1,10 +1,12 @@
 //! Fills the report: the functions and data of a change, its callers, and the marked code that it touches.
 
+mod holders;
+
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashSet;
 use suture_delta::model::Range;
-use suture_delta::report::{AlreadyRun, ChangedFunction, DataChange, FunctionRef, Holder, Readers, Report};
+use suture_delta::report::{AlreadyRun, ChangedFunction, DataChange, FunctionRef, Readers, Report};
 use suture_diff::Options;
 use suture_diff::critical::{self, Reach, Start};
 use suture_diff::impact::CallGraph;
@@ -33,15 +35,12 @@ pub(crate) fn describe(
             found.functions.iter().map(|id| changes.process.symbol(*id)).filter(|own| own.address != 0);
         let loops: Vec<_> =
             symbols.map(|own| Range { start: own.address, end: own.address + u64::from(own.size) }).collect();
-        let holder = |&(id, is_map): &(Id, bool)| {
-            let variable = changes.process.symbol(id);
-            Holder::new(variable.address, variable.size.into(), &[], is_map)
-        };
-        let holders: Option<_> = found.holders.iter().map(holder).collect();
+        let holders = holders::of(changes, found);
         let (loops, holders) =
             holders.filter(|_| !loops.is_empty()).map(|own| (loops, own)).unwrap_or_default();
-        if found.serves || !loops.is_empty() {
-            let listed = if found.serves { &mut report.already_run } else { &mut report.in_loops };
+        let serves = !found.shown.is_empty();
+        if serves || !loops.is_empty() {
+            let listed = if serves { &mut report.already_run } else { &mut report.in_loops };
             options.list_old_results(
                 AlreadyRun { loops, holders, ..found.run.clone() },
                 listed,

@@ -248,14 +248,10 @@ fn record(
 }
 
 fn loops(order: &Order<'_>, table: u64) -> Loops {
-    let mut findings: Vec<_> = order.delta.meta.report.kept_by_frames().cloned().collect();
-    for finding in &mut findings {
-        for own in finding.loops.iter_mut().chain(finding.holders.iter_mut().map(|holder| &mut holder.range))
-        {
-            (own.start, own.end) = (own.start.wrapping_add(order.bias), own.end.wrapping_add(order.bias));
-        }
+    Loops {
+        table,
+        findings: order.delta.meta.report.kept_by_frames().map(|own| own.at(order.bias)).collect(),
     }
-    Loops { table, findings }
 }
 
 /// Where a symbol of the delta, or a place in the old build, is in the process.

@@ -19,6 +19,7 @@ mod direction;
 pub mod dispatch;
 pub mod drift;
 pub mod go;
+pub mod holders;
 pub mod hooks;
 pub mod image;
 pub mod install;

@@ -12,8 +12,9 @@
 use std::collections::BTreeSet;
 
 use suture_delta::model::Range;
-use suture_delta::report::{AlreadyRun, Holder};
+use suture_delta::report::AlreadyRun;
 
+use crate::holders::Holders;
 use crate::image::{FRAMES_MAX, Loops, Record};
 use crate::memory::Memory;
 use crate::switch::Write;
@@ -61,9 +62,8 @@ impl Loops {
     }
 
     /// Adds the findings with a holder that is not empty. The frames must have been listed before.
-    pub fn note_holders(&self, memory: &dyn Memory, found: &mut OldFrames) {
-        let filled =
-            (0..).zip(&self.findings).filter(|(_, own)| !own.holders.iter().all(|own| is_empty(own, memory)));
+    pub fn note_holders(&self, holders: &mut Holders<'_>, found: &mut OldFrames) {
+        let filled = (0..).zip(&self.findings).filter(|(_, own)| holders.have_results_of(own));
         found.frames.extend(filled.map(|(index, _)| [0, 0, index, 0]));
     }
 
@@ -105,6 +105,12 @@ impl Loops {
         )
     }
 
+    /// The findings whose holders had no old results at the last switch.
+    pub fn cleared(&self, memory: &dyn Memory) -> Vec<&AlreadyRun> {
+        let lasting = self.chosen(None, self.read(memory).map(|(_, frames)| frames).as_ref());
+        self.findings.iter().filter(|own| !lasting.contains(own)).collect()
+    }
+
     /// Adds a goroutine with a frame in this part of the code.
     pub fn note_goroutine(&self, id: u64, code: Range, found: &mut OldFrames) {
         let own = (0..).zip(&self.findings).filter(|(_, own)| own.loops.contains(&code));
@@ -130,18 +136,6 @@ impl Loops {
         };
         (0..).zip(&self.findings).filter(lasts).map(|(_, own)| own).collect()
     }
-}
-
-/// False if it can't be read.
-fn is_empty(Holder { range, initial, is_map }: &Holder, memory: &dyn Memory) -> bool {
-    if *is_map {
-        return memory.read_u64(range.start).is_ok_and(|map| map == 0 || memory.read_u64(map) == Ok(0));
-    }
-    let len = range.end.wrapping_sub(range.start);
-    let is_initial = |bytes: Vec<u8>| {
-        bytes.strip_prefix(&initial[..]).is_some_and(|rest| rest.iter().all(|byte| *byte == 0))
-    };
-    (1..=Holder::LEN_MAX).contains(&len) && memory.read_vec(range.start, len).is_ok_and(is_initial)
 }
 
 impl OldFrames {

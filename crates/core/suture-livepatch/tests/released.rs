@@ -85,6 +85,15 @@ fn a_stored_delta_keeps_the_variable_of_its_cache() {
 }
 
 #[test]
+fn a_stored_delta_of_go_keeps_the_description_of_templates() {
+    let delta = format::read(include_bytes!("../../../../fixtures/released/go-templates.delta")).unwrap();
+    let [holder] = &delta.meta.report.already_run[0].holders[..] else { panic!("{:?}", delta.meta) };
+    let objects = holder.objects.unwrap();
+    assert_eq!((delta.meta.schema, holder.code.len()), (17, 32));
+    assert_eq!([objects.size, objects.own, objects.flag], [88, 24, 16]);
+}
+
+#[test]
 fn a_stored_delta_of_go_keeps_the_packages_that_plugins_may_copy() {
     let delta = format::read(include_bytes!("../../../../fixtures/released/go-plugins.delta")).unwrap();
     let plugins = delta.meta.kind.go().unwrap().plugins.as_ref().unwrap();

@@ -153,7 +153,9 @@ impl TargetProcess {
             let starts = [hooks.pre_apply, hooks.post_apply];
             let left =
                 former.functions.iter().filter(|own| is_left && starts.contains(&Some(own.range.start)));
-            let lasting = former.already_run.iter().map(|run| &run.function).filter(|name| !is_judged(name));
+            // A template that it has escaped is no less safe than one that the old code would escape now.
+            let lasting = former.already_run.iter().filter(|run| !run.is_in_objects());
+            let lasting = lasting.map(|run| &run.function).filter(|name| !is_judged(name));
             let variables = former.go.iter().flat_map(|go| go.stores.left_by(&later));
             all.extend(
                 lasting.chain(left.map(|own| &own.name)).chain(variables).map(|name| (name, &former.id)),

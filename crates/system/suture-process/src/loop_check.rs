@@ -6,9 +6,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use suture_delta::go::{GoRuntime, OldCode};
-use suture_delta::model::Range;
+use suture_delta::model::{Delta, Range};
 use suture_delta::report::AlreadyRun;
 use suture_livepatch::go::{GoSwitch, Runtime};
+use suture_livepatch::holders::Holders;
 use suture_livepatch::image::{Loops, Record};
 use suture_livepatch::loops::OldFrames;
 use suture_livepatch::memory::Memory;
@@ -61,6 +62,25 @@ impl TargetProcess {
         }
     }
 
+    /// The findings of a delta for Go whose holders have old results now. `None` if the process lacks its program.
+    pub fn with_filled_holders<'d>(&self, delta: &'d Delta) -> Option<Vec<&'d AlreadyRun>> {
+        let bias = self.copies(&delta.meta.old.build_id).next()?.bias;
+        let mut holders = self.holders(&delta.meta.kind.go()?.runtime, bias);
+        Some(
+            delta.meta.report.kept_by_frames().filter(|own| holders.have_results_of(&own.at(bias))).collect(),
+        )
+    }
+
+    /// This process was examined before the switch, so the patches that it has on are those that have run until then.
+    fn holders<'h>(&'h self, layout: &'h GoRuntime, bias: u64) -> Holders<'h> {
+        let on: Vec<_> =
+            self.applied().filter(|image| image.head.switch && image.record.bias == bias).collect();
+        // A patch on top of another may have replaced its code.
+        let loops = if let [only] = on[..] { only.record.loops.as_ref() } else { None };
+        let cleared = loops.map(|loops| loops.cleared(&self.memory)).unwrap_or_default();
+        Holders::of_go(&self.memory, Runtime::new(layout, bias, &self.memory), cleared)
+    }
+
     /// Fills the tables of a Go program that has just been switched. A goroutine that only passes through is left out.
     pub(crate) fn list_goroutines(&self, all: &[Loops], switches: &[GoSwitch]) {
         for (loops, switch) in all.iter().zip(switches.first().into_iter().cycle()) {
@@ -72,7 +92,7 @@ impl TargetProcess {
                     found.retain(&look());
                 }
             }
-            loops.note_holders(&self.memory, &mut found);
+            loops.note_holders(&mut self.holders(&switch.module.runtime, switch.bias), &mut found);
             let Write::Bytes { address, bytes } = loops.write(&found, 0) else { continue };
             // The count comes last. Without it, each goroutine in those loops counts as old.
             let _ = writer::while_running(&self.memory, |writer| {
@@ -135,7 +155,7 @@ impl<'c> Census<'c> {
 
     pub(crate) fn writes(&self, memory: &dyn Memory) -> Vec<Write> {
         let write = |(own, found): (&Loops, &mut OldFrames)| {
-            own.note_holders(memory, found);
+            own.note_holders(&mut Holders::new(memory), found);
             own.write(found, self.numbering)
         };
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);

@@ -15,6 +15,7 @@ mod refused;
 mod rewritten;
 mod stacked;
 mod state;
+mod templates;
 
 use std::fs;
 use std::path::{Path, PathBuf};

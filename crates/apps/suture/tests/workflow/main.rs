@@ -37,6 +37,7 @@ scenarios! {
     fix_beside_a_user
     fix_debian_package
     fix_foreign_links
+    fix_go_cache
     fix_go_checkout
     fix_go_dependency
     fix_go_histories

@@ -51,7 +51,9 @@ fn already_run(report: &Report, text: &mut Page) {
     for code in &report.already_run {
         text.prose(INDENT, "·", Tone::Bad, &format!("{} {}", brief(&code.function), code.why));
         if !code.holders.is_empty() {
-            text.prose(2 * INDENT, "unless:", Tone::Faint, "the process has not filled that value or cache");
+            let use_of_it =
+                if code.is_in_objects() { "executed a template" } else { "filled that value or cache" };
+            text.prose(2 * INDENT, "unless:", Tone::Faint, &format!("the process has not {use_of_it}"));
         }
         for path in
             report.notes.iter().filter_map(|note| path_in(note)).filter(|path| path[0] == code.function)

@@ -16,9 +16,11 @@ use crate::analysis::{Analysis, Input, Output, Sink};
 use crate::link_map::{Id, Kind};
 use crate::names;
 
+/// As a holder, it stands for all templates. Their set is flagged before it prepares one, and before one is executed.
+pub(crate) const ESCAPER: &str = "html/template.escapeTemplate";
 /// Functions of the standard library that prepare an object once, with the packages that do the work.
 const PREPARERS: [(&str, &str, &str); 3] = [
-    ("html/template.escapeTemplate", "html/template", "runs only at the first use of a template"),
+    (ESCAPER, "html/template", "runs only at the first use of a template"),
     ("text/template/parse.(*Tree).Parse", "text/template/parse", "runs when a template is parsed"),
     ("regexp.compile", "regexp", "runs when a pattern is compiled"),
 ];
@@ -27,10 +29,10 @@ const PREPARERS: [(&str, &str, &str); 3] = [
 pub(crate) struct InLoops {
     pub(crate) run: AlreadyRun,
     pub(crate) functions: BTreeSet<Id>,
-    /// The variables that they fill on demand, each with whether it is a map.
-    pub(crate) holders: Vec<(Id, bool)>,
-    /// Whether one of their loops is known to wait for requests.
-    pub(crate) serves: bool,
+    /// The serving loops and the holders that a process shows. Without any, no loop is known to wait for requests.
+    pub(crate) shown: Vec<Id>,
+    /// The function in the new build.
+    pub(crate) successor: Id,
 }
 
 #[derive(Default)]
@@ -80,32 +82,19 @@ pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id], has_base: bool) ->
         let others: Vec<_> =
             old.memo().loops.borrow().iter().filter(|own| own.0 == id).map(|own| own.1).collect();
         let carried = || format!("makes values that a loop of {} carries", old.name(others[0]));
-        let shown =
-            why.as_ref().filter(|_| !has_base).and_then(|_| guards(old, id).or_else(|| shown(old, &keepers)));
-        let ends = shown.is_some();
-        let (variables, loops): (Vec<_>, Vec<_>) =
-            shown.into_iter().flatten().partition(|id| old.is_variable(*id));
-        let fillers = variables.iter().flat_map(|id| old.using(*id));
-        let functions = fillers.chain(loops).chain(others.iter().copied()).collect();
-        let holders = variables.into_iter().map(|id| (id, old.type_of(id).starts_with("map["))).collect();
+        let shown = || escaper(old, id).or_else(|| guards(old, id)).or_else(|| shown(old, &keepers));
+        let shown = why.as_ref().filter(|_| !has_base).and_then(|_| shown()).unwrap_or_default();
+        let fillers = shown.iter().filter(|id| old.is_variable(**id)).flat_map(|id| old.using(*id));
+        let loops = shown.iter().chain(&others).copied().filter(|id| !old.is_variable(*id));
+        let functions = fillers.chain(loops).collect();
         match why {
-            Some(why) if ends => {
-                found.in_loops.push(InLoops {
-                    run: AlreadyRun::new(name, why),
-                    functions,
-                    holders,
-                    serves: true,
-                });
-            }
-            Some(why) => found.lasting.push(AlreadyRun::new(name, why)),
+            Some(why) if shown.is_empty() => found.lasting.push(AlreadyRun::new(name, why)),
             None if others.is_empty() => {}
             None if has_base => found.notes.push(doubt_note(name, &carried())),
-            None => found.in_loops.push(InLoops {
-                run: AlreadyRun::new(name, carried()),
-                functions,
-                holders,
-                serves: false,
-            }),
+            why => {
+                let run = AlreadyRun::new(name, why.unwrap_or_else(carried));
+                found.in_loops.push(InLoops { run, functions, shown, successor: edit.ids[1] });
+            }
         }
     }
     let doubts: BTreeMap<_, _> =
@@ -117,12 +106,20 @@ pub(super) fn of_edits(edits: &Edits<'_, '_>, counted: &[Id], has_base: bool) ->
 
 /// The functions and variables of these keepers, if a process shows them all.
 fn shown(old: &Analysis<'_, '_>, keepers: &[Keeper]) -> Option<Vec<Id>> {
-    let is_shown = |keeper: &Keeper| match keeper {
-        Keeper::Variable(id) => is_filled_on_demand(old, *id),
-        _ => matches!(keeper, Keeper::Loop(_)),
+    let shown = |keeper: &Keeper| match *keeper {
+        Keeper::Variable(id) => is_filled_on_demand(old, id).then_some(id),
+        _ => matches!(keeper, Keeper::Loop(_)).then(|| keeper.id()),
     };
-    (!keepers.is_empty() && keepers.iter().all(is_shown))
-        .then(|| keepers.iter().map(|own| own.id()).collect())
+    keepers.iter().map(shown).collect()
+}
+
+/// The escaper, if a function runs only for flagged templates. Only those lead to a call of the package's function values.
+fn escaper(old: &Analysis<'_, '_>, function: Id) -> Option<Vec<Id>> {
+    let ((_, package, why), first) = (PREPARERS[0], old.program.find(ESCAPER, false)?);
+    prepares(old, function).filter(|own| *own == why)?;
+    let callers = reach([function], usize::MAX, |id| old.using(id).filter(move |_| id != first));
+    let is_open = |name| names::package(name) != package || names::is_exported(name) || names::is_init(name);
+    (!callers.iter().any(|id| is_open(old.name(*id)))).then(|| vec![first])
 }
 
 /// The variables of type `sync.Once`, if a function runs only under those, and no code resets them.

@@ -12,6 +12,7 @@ use suture_flow::{Action, Phases as _, Program as _, reach};
 use super::edits::Edits;
 use super::mixed::{self, Mixed, Wait, callers, may_call_indirectly};
 use super::old_code;
+use super::old_state::InLoops;
 use super::pairs::Pairs;
 use crate::analysis::Analysis;
 use crate::link_map::Id;
@@ -30,12 +31,15 @@ pub(super) fn find(
     edits: &Edits<'_, '_>,
     old_code: &[(Id, OldCode)],
     awaited: &[BTreeMap<Id, Wait>; 2],
+    in_loops: &[InLoops],
 ) -> Parked {
     let (old, mut found) = (&edits.sides[0], Parked::default());
     let left_behind = |id: &Id| old.is_function(*id) && edits.pairs.left_behind(*id).is_some();
-    for (id, code) in
-        old_code.iter().filter(|(id, code)| code.closure_size > 0 || may_stay(old, *id, &Wait::default()))
-    {
+    let is_held = |name| in_loops.iter().any(|own| own.run.function == name && !own.shown.is_empty());
+    let lasts = |(id, code): &&(Id, OldCode)| {
+        code.closure_size > 0 || is_held(old.name(*id)) || may_stay(old, *id, &Wait::default())
+    };
+    for (id, code) in old_code.iter().filter(lasts) {
         let parts = reach([*id], usize::MAX, |id| old.targets(id).filter(left_behind));
         let names =
             parts.into_iter().flat_map(|part| old.program.inlined_names(part).chain([old.name(part)]));

@@ -1,9 +1,10 @@
-//! Counts closures on the heap (`runtime/mheap.go`). One that is garbage counts until the collector has swept it.
+//! Finds closures and other objects on the heap (`runtime/mheap.go`). One that is garbage counts until the collector has swept it.
 
 use std::collections::HashMap;
 
 use suture_delta::go::OldCode;
 use suture_delta::model::Range;
+use suture_delta::report::Objects;
 
 use super::Runtime;
 use crate::memory::{MemoryError, Paged};
@@ -48,9 +49,8 @@ impl Runtime<'_> {
         let Some(size_max) = closures().map(|(code, _)| code.closure_size).max() else { return Ok(counts) };
         let entries: HashMap<u64, usize> =
             closures().map(|(code, index)| (self.at(code.range.start), index)).collect();
-        // The size classes are at most a quarter apart.
-        let class_max = size_max.saturating_add(size_max / 4).saturating_add(24);
-        for span in self.spans()?.iter().filter(|span| (16..=class_max).contains(&span.object_size)) {
+        for span in self.spans()?.iter().filter(|span| (16..=class_max(size_max)).contains(&span.object_size))
+        {
             let (Range { start, end }, size) = (span.range, span.object_size);
             let words = self.words(start, end.saturating_sub(start) / 8)?;
             for (index, object) in (0..).zip(words.chunks_exact(size as usize / 8)) {
@@ -61,4 +61,28 @@ impl Runtime<'_> {
         }
         Ok(counts)
     }
+
+    /// Whether one of these objects has its flag set. One with a header can't be told, and counts as set.
+    pub fn has_flagged(&self, Objects { size, own, flag }: Objects) -> Result<bool, MemoryError> {
+        if size > WITHOUT_HEADER_MAX || own.max(flag) >= size || own % 8 + size % 8 > 0 {
+            return Ok(true);
+        }
+        for span in self.spans()?.iter().filter(|span| (size..=class_max(size)).contains(&span.object_size)) {
+            let Range { start, end } = span.range;
+            let words = self.words(start, end.saturating_sub(start) / 8)?;
+            let addresses = (start..).step_by(span.object_size as usize);
+            for (address, object) in addresses.zip(words.chunks_exact(span.object_size as usize / 8)) {
+                let is_set = object[flag as usize / 8].to_le_bytes()[flag as usize % 8] != 0;
+                if is_set && object[own as usize / 8] == address && self.is_allocated(span, address)? {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// The largest size class that an object may have. The classes are at most a quarter apart.
+fn class_max(size: u64) -> u64 {
+    size.saturating_add(size / 4).saturating_add(24)
 }

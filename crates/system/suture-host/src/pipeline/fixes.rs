@@ -10,7 +10,7 @@ use suture_proposal::update::FixStatus;
 use suture_proposal::upstream::{Confirmation, PortReview};
 use suture_search::{Obstacle, Refusal};
 
-use super::witnesses::needs_one_of;
+use super::witnesses::{needs_one_of, old_results};
 use super::{Built, Observer, Outcome, Ported, obstacles, rewrite};
 use crate::Failure;
 use crate::builds::failure;
@@ -24,7 +24,7 @@ pub(super) struct Trials<'a> {
     pub(super) artifact: &'a Path,
     pub(super) settings: &'a Settings,
     pub(super) observer: &'a mut dyn Observer,
-    /// The JVMs that say which conditions of a trial hold.
+    /// The processes that say which old state of a trial they have.
     pub(super) witnesses: &'a [i32],
     pub(super) is_staged: bool,
     pub(super) waits: Waits,
@@ -196,9 +196,7 @@ impl Trials<'_> {
             Ok(choices) => {
                 let callees = changes.iter().filter_map(|change| self.waits.unredirected.get(change));
                 let callees: BTreeSet<_> = callees.flatten().cloned().collect();
-                // Only a JVM can tell whether it has loaded a class.
-                let on_load = choices.on_load || !self.witnesses.is_empty() || !unloaded.is_empty();
-                Choices { unredirected: callees.into_iter().collect(), on_load, ..choices }
+                Choices { unredirected: callees.into_iter().collect(), ..choices }
             }
             Err(why) => return Ok(Trial::Failed(vec![Complaint::about("", why)])),
         };
@@ -208,7 +206,10 @@ impl Trials<'_> {
             Ok(Trial::Failed(complaints)) => return Ok(Trial::Failed(complaints)),
             Err(error) => return Err(failure(&error)),
         };
-        let settings = Settings { choices, ..self.settings.clone() };
+        // Only a JVM can tell whether it has loaded a class.
+        let has_jvm = !self.witnesses.is_empty() && suture_identify::is_jar(&pair.old);
+        let on_load = choices.on_load || has_jvm || !unloaded.is_empty();
+        let settings = Settings { choices: Choices { on_load, ..choices }, ..self.settings.clone() };
         let (compared, pair) =
             rewrite::compare(self.artifact, pair, self.fixes.builds(), &settings, self.observer)?;
         let (refusals, waits) = (
@@ -260,14 +261,20 @@ impl Trials<'_> {
     }
 
     /// The changes that would keep the whole patch from protecting.
-    fn old_state(&self, pair: &Pair, compared: &Compared, unloaded: &[BTreeSet<String>]) -> Vec<Complaint> {
+    fn old_state(
+        &mut self,
+        pair: &Pair,
+        compared: &Compared,
+        unloaded: &[BTreeSet<String>],
+    ) -> Vec<Complaint> {
         if !suture_identify::is_jar(&pair.old) {
-            return compared
-                .report
-                .already_run
-                .iter()
-                .map(|run| Complaint::about(&run.function, run.warning()))
-                .collect();
+            let found = old_results(&compared.report, compared.delta.as_deref(), self.witnesses);
+            // Any other change of such a function would have the same finding.
+            for run in found.iter().filter(|run| run.is_in_objects()) {
+                self.fixes
+                    .rule_out(&[run.function.clone()].into(), &Obstacle::Comparison.because(run.warning()));
+            }
+            return found.iter().map(|run| Complaint::about(&run.function, run.warning())).collect();
         }
         let holding = compared.delta.iter().flat_map(|delta| obstacles(delta, self.witnesses));
         holding

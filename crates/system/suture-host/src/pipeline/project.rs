@@ -47,7 +47,7 @@ pub(super) fn run(
     let settings = &with_project_marks(&request.comparison, source);
     let artifact = &place_of_build(runs.as_deref(), artifact);
     let series = match fix {
-        ProjectFix::Advised(fixes) => {
+        ProjectFix::Advised { fixes, witnesses } => {
             suture_builder::require_sandbox().map_err(failed)?;
             let fixes = &mut GoFixes::fetch(
                 recipe().map_err(failed)?,
@@ -63,7 +63,7 @@ pub(super) fn run(
                 artifact,
                 settings,
                 observer,
-                witnesses: &[],
+                witnesses,
                 is_staged: request.is_staged,
                 waits: Waits::default(),
             }

@@ -65,8 +65,13 @@ pub enum ProjectFix {
     Patches(Vec<PathBuf>),
     /// A range of commits.
     Commits(String),
-    /// The fixes of a Go program, each with its module. One that is refused is left out.
-    Advised(Vec<(String, FixLocation)>),
+    /// The fixes of a Go program. One that is refused is left out.
+    Advised {
+        /// Each with its module.
+        fixes: Vec<(String, FixLocation)>,
+        /// The processes that each fix must protect.
+        witnesses: Vec<i32>,
+    },
     /// Other versions of Go modules or crates.
     Modules {
         /// The versions.

@@ -182,12 +182,12 @@ impl Applied {
         self.obstacle_besides(&BTreeSet::new())
     }
 
-    /// The same without the goroutines and closures of these functions.
+    /// The same without the goroutines, closures and filled holders of these functions.
     pub(crate) fn obstacle_besides(&self, functions: &BTreeSet<String>) -> Option<String> {
         let counts = |code: &&OldCode| {
-            let OldCode { function, goroutines, closures, .. } = (*code).clone();
+            let OldCode { function, goroutines, closures, already_run, .. } = (*code).clone();
             function.as_ref().is_none_or(|function| !functions.contains(function))
-                || **code != OldCode { function, goroutines, closures, ..UNKNOWN }
+                || **code != OldCode { function, goroutines, closures, already_run, ..UNKNOWN }
         };
         let all: Vec<_> = self.old_code.iter().filter(counts).map(ToString::to_string).collect();
         (!all.is_empty()).then(|| suture_text::page::listed(&all, 3))
