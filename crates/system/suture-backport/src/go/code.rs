@@ -112,6 +112,26 @@ impl Package {
         ours.symmetric_difference(&theirs).map(|(name, _)| *name).collect()
     }
 
+    /// The files that `stringer` has written, each with its method. Such a method only names the constants of a type.
+    pub(super) fn stringers(&self) -> impl Iterator<Item = (&PathBuf, &Key)> {
+        self.files.iter().filter_map(|(path, items)| {
+            let method = &items.iter().find(|item| item.key.name == "String")?.key;
+            let table = format!("_{}_", method.receiver);
+            let is_table = |item: &Rc<Item>| item.kind == Kind::Value && item.key.name.starts_with(&table);
+            let is_part = |item: &Rc<Item>| item.key == *method || item.key.name == "_" || is_table(item);
+            (items.iter().any(is_table) && items.iter().all(is_part)).then_some((path, method))
+        })
+    }
+
+    pub(super) fn without(self: &Rc<Self>, paths: &[PathBuf]) -> Rc<Self> {
+        if paths.is_empty() {
+            return Rc::clone(self);
+        }
+        let mut files = self.files.clone();
+        files.retain(|path, _| !paths.contains(path));
+        Rc::new(Self::new(files))
+    }
+
     /// The declarations that the other version adds, removes or changes.
     pub(super) fn changed(&self, other: &Self) -> BTreeSet<Key> {
         self.items
@@ -348,6 +368,20 @@ impl<'a> File<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_file_with_nothing_but_the_names_of_constants_is_a_stringer() {
+        let generated = "func _() {}; const _T_name = 1; var _T_index = 2; func (T) String() {}";
+        let count = |text: &str| Package::new([("".into(), parse(text))].into()).stringers().count();
+        assert_eq!(count(generated), 1);
+        for other in [
+            "func (T) String() {}",
+            &generated.replace("_T_i", "i"),
+            &generated.replace("func _", "func init"),
+        ] {
+            assert_eq!(count(other), 0, "{other}");
+        }
+    }
 
     fn changed(sides: [&str; 2]) -> String {
         let [old, new] = sides.map(|text| Package::new([("a.go".into(), parse(text))].into()));

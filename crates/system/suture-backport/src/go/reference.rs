@@ -334,9 +334,22 @@ impl Reference {
         for release in releases {
             let versions = trees.required(&self.module, release)?.0;
             for (owner, keys) in &mut all {
-                let theirs = trees.code(owner, &versions)?;
+                let (theirs, running) = (trees.code(owner, &versions)?, trees.code(owner, &Versions::new())?);
+                // Code that called such a method wouldn't compile without it, so it only changes how a number is printed.
+                let is_gained = |method: &Key| {
+                    let kind = Key { name: method.receiver.clone(), ..Key::default() };
+                    running.get(method).is_empty()
+                        && !running.get(&kind).is_empty()
+                        && !has(&self.changes, owner, method)
+                };
+                let gained = theirs.stringers().filter(|(_, method)| is_gained(method));
+                let gained: Vec<_> = gained
+                    .map(|(path, _)| path.clone())
+                    .filter(|path| !running.files.contains_key(path))
+                    .collect();
+                let theirs = theirs.without(&gained);
                 for port in ports {
-                    let ours = trees.edited(owner, port)?;
+                    let ours = trees.edited(owner, port)?.without(&gained);
                     keys.retain(|key| {
                         ours.differs(&theirs, key, Some(&reach.words))
                             && !theirs.get(key).iter().any(is_stamp)

@@ -22,9 +22,12 @@ advisory CVE-2099-0001 Go example.org/answer 0 1.0.1
 advisory CVE-2099-0002 Go example.org/suffix 0 1.0.1
 go_module example.org/words v1.0.2 'toolchain go1.99.1' <<< 'package words; func Text() string { return "fixed" }; const Version = 2'
 advisory CVE-2099-0003 Go example.org/words 0 1.0.2
+# With its package, the same change is known to be the fix.
+EDIT='.affected[0].ecosystem_specific.imports = [{path: "example.org/suffix"}]' advisory CVE-2099-0004 Go example.org/suffix 0 1.0.1
 start goserver
 
 exits 3 suture fix goserver --advisories "$ADVISORIES" --yes --probation 1s --json
+states patched open open not-affected
 json '.updates[0].fates | .["CVE-2099-0001"].state == "live" and (.["CVE-2099-0002"].why | contains("changes no code"))'
 json '.updates[0].fates["CVE-2099-0003"].why | contains("is a build with Go 1.99.1")'
 answers fixed

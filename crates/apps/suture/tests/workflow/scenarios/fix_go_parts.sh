@@ -125,6 +125,17 @@ CONSTRAINT='//go:build !go1.99' library tagged '""' '" tagged"' << 'END'
 func word() string { return "" }
 func Text() string { return word() }
 END
+# The release before the fix adds the names of an enumeration, which the fixed function uses.
+source=$'package kinds\ntype Kind int\n//go:noinline\nfunc word(Kind) string { return "" }\n//go:noinline\nfunc Text() string { return word(0) }'
+for version in v1.0.1 v1.0.2; do
+  install -D /dev/stdin modules/example.org/kinds@$version/kind_string.go <<< $'package kinds\nconst _Kind_name = "kind"\nfunc (Kind) String() string { return _Kind_name }'
+done
+go_module example.org/kinds v1.0.0 <<< "$source"
+go_module example.org/kinds v1.0.1 <<< "$source"
+go_module example.org/kinds v1.0.2 <<< "${source/'""'/'" kinds"'}"
+EDIT='.affected[0].ecosystem_specific.imports = [{path: "example.org/kinds", symbols: ["Text"]}]' \
+  advisory "CVE-2099-$((1000 + ++count))" Go example.org/kinds 0 1.0.2
+ids[count]=kinds
 # The release before the fix adds a method, and the advisory names only a caller of the fixed function.
 source=$'package later\ntype Kind int\n//go:noinline\nfunc word() string { return "" }\n//go:noinline\nfunc Text() string { return word() }'
 method=$'\nfunc (Kind) String() string { return "kind" }'
@@ -163,7 +174,7 @@ func serve(client int) {
 		text += " checked"
 	}
 	if counter.Count("aba") == 2 {
-		text += " unique" + later.Text() + tagged.Text()
+		text += " unique" + later.Text() + tagged.Text() + kinds.Text()
 	}
 	if copied.Check(number) && number < inlined.Limit() && inlined.Check(number) && generic.Check(number, 0) && generic.Plain(number) && number < constant.Limit && constant.Check(number) && buffer.Last == 1 {
 		text += " accepted"
@@ -191,6 +202,7 @@ fate called live
 fate unique live
 fate later live
 fate tagged live
+fate kinds live
 fate copied open 'it is inlined into main.serve'
 fate inlined open 'can be inlined'
 fate generic open 'is generic'
@@ -198,9 +210,9 @@ fate constant open 'its value changes'
 fate layout open 'layout or signature changes'
 fate escape open 'keeps or changes an argument'
 fate method open 'calls Wipe through an interface'
-json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(8) | true]'
+json '[.verdicts[] | select(.state == "patched") | .doubt | contains("not searched for results")] == [range(9) | true]'
 json 'all(.restarts[]; .state != "offered")'
-answers 'denied set known added checked unique later tagged accepted'
+answers 'denied set known added checked unique later tagged kinds accepted'
 exits 0 suture fix --undo
 answers 'unset accepted'
 stop
@@ -211,4 +223,4 @@ start stripped
 exits 3 suture fix stripped --yes --probation 1s --json
 fate plain live
 fate variable open 'no rebuilt code shows where'
-answers 'denied unset known added checked unique later tagged accepted'
+answers 'denied unset known added checked unique later tagged kinds accepted'

@@ -146,6 +146,11 @@ impl Candidate {
 
     /// Whether it changes vulnerable functions, and this program has none of those.
     pub(in super::super) fn mends_only_absent(&self, fix: &FixLocation, program: &[u8]) -> bool {
+        // An advisory that names only packages means all their functions.
+        if fix.functions.is_empty() && !program.is_empty() {
+            return self.named(fix).next().is_some()
+                && self.named(fix).all(|file| file.changes_only_absent(program));
+        }
         let changed =
             self.named(fix).flat_map(|file| file.declarations.keys().map(|name| (&file.package, name)));
         let mut vulnerable = changed.filter(|(_, name)| fix.functions.contains(*name)).peekable();
