@@ -123,6 +123,14 @@ impl Package {
         })
     }
 
+    /// Whether code that differs from an `old` version may turn a value into text, other than that of an error.
+    pub(super) fn formats_values(&self, old: &Self) -> bool {
+        let formats = |word: &String| {
+            ["Sprint", "Fprint", "Append", "Stringer"].iter().any(|start| word.starts_with(start))
+        };
+        old.changed(self).iter().flat_map(|key| self.get(key)).any(|item| item.words().any(formats))
+    }
+
     pub(super) fn without(self: &Rc<Self>, paths: &[PathBuf]) -> Rc<Self> {
         if paths.is_empty() {
             return Rc::clone(self);
@@ -368,6 +376,20 @@ impl<'a> File<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_changed_code_can_begin_to_depend_on_a_formatted_value() {
+        let package = |body: &str| {
+            Package::new(
+                [("".into(), parse(&format!("func f() {{ {body} }}; func g() {{ fmt.Sprint(k) }}")))].into(),
+            )
+        };
+        let formats = |body| package(body).formats_values(&package(""));
+        assert_eq!(
+            ["fmt.Errorf(k)", "deny(fmt.Sprint(k))", "k.(fmt.Stringer)"].map(formats),
+            [false, true, true]
+        );
+    }
 
     #[test]
     fn only_a_file_with_nothing_but_the_names_of_constants_is_a_stringer() {

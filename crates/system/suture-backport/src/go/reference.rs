@@ -335,7 +335,7 @@ impl Reference {
             let versions = trees.required(&self.module, release)?.0;
             for (owner, keys) in &mut all {
                 let (theirs, running) = (trees.code(owner, &versions)?, trees.code(owner, &Versions::new())?);
-                // Code that called such a method wouldn't compile without it, so it only changes how a number is printed.
+                // A direct call wouldn't compile without such a method, so only formatting can tell that it is missing.
                 let is_gained = |method: &Key| {
                     let kind = Key { name: method.receiver.clone(), ..Key::default() };
                     running.get(method).is_empty()
@@ -347,6 +347,8 @@ impl Reference {
                     .map(|(path, _)| path.clone())
                     .filter(|path| !running.files.contains_key(path))
                     .collect();
+                let gained =
+                    if gained.is_empty() || theirs.formats_values(&running) { Vec::new() } else { gained };
                 let theirs = theirs.without(&gained);
                 for port in ports {
                     let ours = trees.edited(owner, port)?.without(&gained);
