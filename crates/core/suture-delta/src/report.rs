@@ -210,7 +210,9 @@ pub struct Objects {
     pub size: u64,
     /// The offset of that pointer.
     pub own: u64,
-    /// The offset of a byte that is set before the object gets a result, and stays set.
+    /// The offset of a pointer that always leads into the heap.
+    pub inner: u64,
+    /// The offset of a `bool` that is set before the object gets a result, and stays set.
     pub flag: u64,
 }
 

@@ -90,7 +90,7 @@ fn a_stored_delta_of_go_keeps_the_description_of_templates() {
     let [holder] = &delta.meta.report.already_run[0].holders[..] else { panic!("{:?}", delta.meta) };
     let objects = holder.objects.unwrap();
     assert_eq!((delta.meta.schema, holder.code.len()), (17, 32));
-    assert_eq!([objects.size, objects.own, objects.flag], [88, 24, 16]);
+    assert_eq!([objects.size, objects.own, objects.inner, objects.flag], [88, 24, 8, 16]);
 }
 
 #[test]

@@ -37,6 +37,7 @@ fn templates(facts: &Facts) -> Option<Objects> {
     Some(Objects {
         size: facts.layouts.get(SET)?.size,
         own: offset(SET, "esc", escaper)? + offset(escaper, "ns", &format!("*{SET}"))?,
+        inner: offset(SET, "set", "map[string]*html/template.Template")?,
         flag: offset(SET, "escaped", "bool")?,
     })
 }

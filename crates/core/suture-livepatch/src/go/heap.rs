@@ -63,17 +63,25 @@ impl Runtime<'_> {
     }
 
     /// Whether one of these objects has its flag set. One with a header can't be told, and counts as set.
-    pub fn has_flagged(&self, Objects { size, own, flag }: Objects) -> Result<bool, MemoryError> {
-        if size > WITHOUT_HEADER_MAX || own.max(flag) >= size || own % 8 + size % 8 > 0 {
+    pub fn has_flagged(&self, Objects { size, own, inner, flag }: Objects) -> Result<bool, MemoryError> {
+        if size > WITHOUT_HEADER_MAX || own.max(inner).max(flag) >= size || (own | inner | size) % 8 > 0 {
             return Ok(true);
         }
-        for span in self.spans()?.iter().filter(|span| (size..=class_max(size)).contains(&span.object_size)) {
+        let spans = self.spans()?;
+        let is_in_heap = |address| spans.iter().any(|span| span.range.contains(address));
+        for span in spans.iter().filter(|span| (size..=class_max(size)).contains(&span.object_size)) {
             let Range { start, end } = span.range;
             let words = self.words(start, end.saturating_sub(start) / 8)?;
             let addresses = (start..).step_by(span.object_size as usize);
             for (address, object) in addresses.zip(words.chunks_exact(span.object_size as usize / 8)) {
-                let is_set = object[flag as usize / 8].to_le_bytes()[flag as usize % 8] != 0;
-                if is_set && object[own as usize / 8] == address && self.is_allocated(span, address)? {
+                // The head of an empty list points to itself too.
+                let word = |offset: u64| object[offset as usize / 8];
+                let is_set = word(flag).to_le_bytes()[flag as usize % 8] == 1;
+                if is_set
+                    && word(own) == address
+                    && is_in_heap(word(inner))
+                    && self.is_allocated(span, address)?
+                {
                     return Ok(true);
                 }
             }

@@ -9,6 +9,13 @@ const SERVICE: &str = r#"package main
 import ("bufio"; "fmt"; "html/template"; "os"; "runtime"; "strings")
 func parsed() *template.Template { return template.Must(template.New("").Parse(`<script type="own">{{.}}</script>`)) }
 var page, kept = parsed(), ""
+// These have the size of a set of templates, and point to themselves at the same offset.
+type alike struct { _ int; inner *int; flag int; own *alike; _ [7]int }
+var static, others = 0, []*alike{}
+func init() {
+    others = append(others, &alike{inner: new(int), flag: 8}, &alike{inner: &static, flag: 1})
+    for _, other := range others { other.own = other }
+}
 func render(page *template.Template) string {
     var out strings.Builder
     page.Execute(&out, "x")
