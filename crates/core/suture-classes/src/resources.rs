@@ -74,14 +74,13 @@ pub(crate) fn carry(
         let is_translation = bundle
             .as_ref()
             .is_some_and(|name| name.match_indices('_').any(|(end, _)| bundles.contains(&name[..end])));
-        let [before, mut changed] = [old, new].map(|jar| match jar.read(path) {
-            Ok(bytes) if bundle.is_some() => properties::parse(&bytes),
-            _ => BTreeMap::new(),
-        });
-        let is_stamp = is_stamp(path, [&before, &changed]);
+        let sides = [old, new].map(|jar| jar.read(path).unwrap_or_default());
+        let sides = sides.each_ref().map(Vec::as_slice);
+        let [before, mut changed] =
+            sides.map(|bytes| if bundle.is_some() { properties::parse(bytes) } else { BTreeMap::new() });
         changed.retain(|key, text| before.get(key) != Some(text) && (is_whole || new_texts.contains(key)));
         let is_idle =
-            is_stamp || is_documentation(path) || changed.is_empty() && path.ends_with(LOCAL_STRINGS);
+            is_stamp_or_document(path, sides) || changed.is_empty() && path.ends_with(LOCAL_STRINGS);
         if is_translation || is_idle || !is_whole && changed.is_empty() && !is_named(&new_texts) {
             left.push(path.to_owned());
             continue;
@@ -125,7 +124,15 @@ pub(crate) fn carry(
 /// Whether the change of a file can't be a part of a fix. A missing file is empty.
 pub fn is_stamp_or_document(path: &str, sides: [&[u8]; 2]) -> bool {
     is_documentation(path)
+        || is_same_text(sides)
         || path.ends_with(PROPERTIES) && is_stamp(path, sides.map(properties::parse).each_ref())
+}
+
+/// Line ends depend on the machine that made a release.
+fn is_same_text(sides: [&[u8]; 2]) -> bool {
+    let texts =
+        sides.map(|side| str::from_utf8(side).ok().filter(|text| !text.is_empty() && !text.contains('\0')));
+    matches!(texts, [Some(old), Some(new)] if old.replace("\r\n", "\n") == new.replace("\r\n", "\n"))
 }
 
 fn is_stamp(path: &str, [old, new]: [&BTreeMap<String, String>; 2]) -> bool {

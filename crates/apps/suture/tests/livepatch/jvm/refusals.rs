@@ -131,3 +131,18 @@ fn a_version_stamp_may_stay_but_no_setting_beside_it() {
     };
     assert_eq!(["commitId=0a1b", "strict=true"].map(exit_with), [Some(0), Some(3)]);
 }
+
+#[test]
+fn a_resource_may_differ_in_its_line_ends_only() {
+    let pair = jars("\n// app/Classes\nclass Gate { int limit() { return «1|2»; } }\n", 8);
+    let exit_with = |text: &str| {
+        for (side, text) in [("old", "a\nb\n"), ("new", text)] {
+            std::fs::write(pair.directory().join("tables.sql"), text).unwrap();
+            run(Command::new("zip")
+                .args(["-q", &format!("app.{side}.jar"), "tables.sql"])
+                .current_dir(pair.directory()));
+        }
+        pair.try_diff(&[]).exit
+    };
+    assert_eq!(["a\r\nb\r\n", "a\r\nc\r\n", "a\rb\r"].map(exit_with), [Some(0), Some(3), Some(3)]);
+}
