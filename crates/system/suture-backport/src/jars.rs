@@ -13,6 +13,7 @@ use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::Take;
 use suture_builder::changes::{Changes, TestFile};
 use suture_builder::maven::Coordinates;
+use suture_builder::maven::junit::Suite;
 use suture_builder::maven::rebuild::{Beside, Rebuilder, diff};
 use suture_builder::maven::sources::Sources;
 use suture_builder::test_run::{NO_TIME, Outcomes, not_run};
@@ -45,7 +46,7 @@ pub struct JarFixes {
     locations: Vec<FixLocation>,
     candidates: Vec<Candidate>,
     fixes: Vec<Fix>,
-    suites: Vec<TestFile>,
+    suites: Vec<(TestFile, String)>,
     published: Published,
     /// The methods of the jar with some changes, unless they don't compile.
     compiled: BTreeMap<Changes, Option<Rc<Methods>>>,
@@ -295,15 +296,19 @@ impl Ports for JarFixes {
         // Many sources give one jar.
         let open = Jar::open(jar.as_slice(), jar.len() as u64).ok();
         let key = (tests[0].suite, open.as_ref().map(Jar::build_id));
-        let known = self.outcomes.entry(key).or_default();
+        let mut known = self.outcomes.remove(&key).unwrap_or_default();
         names.retain(|name| known.get(*name).is_none_or(|outcome| *outcome == not_run(NO_TIME)));
         if !names.is_empty() {
-            let owner = self.fixes.iter().find(|fix| fix.tests.contains(tests[0]));
-            let added = owner.and_then(|fix| Some(fix.reference.as_ref().ok()?.lacked_by(open.as_ref()?)));
-            let suite = (&self.suites[tests[0].suite], &added.unwrap_or_default());
-            known.extend(self.rebuilder.test(&jar, suite, &names, deadline)?);
+            let owner = self.fixes.iter().position(|fix| fix.tests.contains(tests[0])).unwrap_or_default();
+            let reference = self.fixes[owner].reference.as_ref().ok();
+            let added =
+                &reference.zip(open.as_ref()).map(|(own, jar)| own.lacked_by(jar)).unwrap_or_default();
+            let (file, release) = &self.suites[tests[0].suite];
+            let release = &tolerated(self.sources(owner).jar(Some(release)))?.unwrap_or_default();
+            known.extend(self.rebuilder.test(&jar, &Suite { file, added, release }, &names, deadline)?);
         }
-        Ok(known.clone())
+        self.outcomes.insert(key, known.clone());
+        Ok(known)
     }
 
     fn is_misplaced(&self, fix: usize) -> bool {

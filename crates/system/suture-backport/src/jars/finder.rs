@@ -49,14 +49,18 @@ pub(super) struct Fix {
     pub(super) joined: Option<(Sources, Published)>,
 }
 
+/// The port of all that a release changes, and a reference to that.
+type Whole = (Result<Changes, Missing>, Option<Take>);
+
 /// What the fixes of one jar share.
 #[derive(Default)]
 pub(super) struct Finder {
-    pub(super) suites: Vec<TestFile>,
+    /// Each file of tests, with a release that has it.
+    pub(super) suites: Vec<(TestFile, String)>,
     pub(super) published: Published,
     git: Repositories,
-    /// The port of all that each release changes, and a reference to that.
-    releases: BTreeMap<String, (Result<Changes, Missing>, Option<Take>)>,
+    /// By each release and the artifacts that get their own patches for it.
+    releases: BTreeMap<(String, BTreeSet<String>), Whole>,
 }
 
 impl Finder {
@@ -124,13 +128,14 @@ impl Finder {
                 );
             }
             if let Some(release) = location.release.as_ref().filter(|_| !fix.is_misplaced) {
-                if !self.releases.contains_key(release) {
+                let key = (release.clone(), location.also_in.clone());
+                if !self.releases.contains_key(&key) {
                     on_step(&format!("comparing the sources of {release}"));
                     let mut draft = None;
-                    let port = tolerated(backport(sources, release, &mut draft))?;
-                    self.releases.insert(release.clone(), (port, draft));
+                    let port = tolerated(backport(sources, (release, &location.also_in), &mut draft))?;
+                    self.releases.insert(key.clone(), (port, draft));
                 }
-                let (port, draft) = self.releases[release].clone();
+                let (port, draft) = self.releases[&key].clone();
                 results.insert(0, port);
                 fix.draft = fix.draft.or(draft);
             }
@@ -139,7 +144,7 @@ impl Finder {
             results.extend(larger.into_iter().filter(|port| port.len() <= COMPLETED_FILES_MAX).map(Ok));
             let ports = results.iter_mut().flatten().chain([&mut fix.picked]);
             for (reference, port) in fix.reference.iter().cycle().zip(ports) {
-                *port = reference.with_new_files(take(port));
+                *port = reference.with_new_names(take(port));
             }
         }
         let errors = results.iter().filter_map(|result| result.as_ref().err());
@@ -154,20 +159,23 @@ impl Finder {
         location: &FixLocation,
         sources: &mut Sources,
     ) -> Result<(Vec<Test>, Option<String>), BuildError> {
-        let mut all: Vec<_> = port.tests.iter().flat_map(|file| self.add_suite(file, Role::Fix)).collect();
+        let fixed = location.release.as_ref().unwrap_or(&location.version);
+        let mut all: Vec<_> =
+            port.tests.iter().flat_map(|file| self.add_suite(file, fixed, Role::Fix)).collect();
         let Some(repository) = port.repository.as_ref().filter(|_| !all.is_empty()) else {
             return Ok((all, None));
         };
-        let newest = tolerated(sources.newest(location.release.as_ref().unwrap_or(&location.version)))?
-            .map_err(|missing| missing.why);
-        let files = newest.and_then(|newest| self.git.later_tests(repository, &newest, &port.tests));
-        all.extend(files.iter().flatten().flat_map(|file| self.add_suite(file, Role::Later)));
-        Ok((all, files.err()))
+        let later = tolerated(sources.newest(fixed))?.map_err(|missing| missing.why).and_then(|newest| {
+            let files = self.git.later_tests(repository, &newest, &port.tests)?;
+            all.extend(files.iter().flat_map(|file| self.add_suite(file, &newest, Role::Later)));
+            Ok(())
+        });
+        Ok((all, later.err()))
     }
 
-    fn add_suite(&mut self, file: &TestFile, role: Role) -> Vec<Test> {
+    fn add_suite(&mut self, file: &TestFile, release: &str, role: Role) -> Vec<Test> {
         let ((package, names), suite) = (junit::changed_tests(file).unwrap_or_default(), self.suites.len());
-        self.suites.push(file.clone());
+        self.suites.push((file.clone(), release.to_owned()));
         names.into_iter().map(|name| Test { suite, package: package.clone(), name, role }).collect()
     }
 
@@ -264,8 +272,12 @@ pub(super) fn tolerated<T>(result: Result<T, BuildError>) -> Result<Result<T, Mi
     }
 }
 
-/// All that one release has changed, if its sources show all of that.
-fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> Result<Changes, BuildError> {
+/// All that one release has changed, if its sources show all of that. The artifacts `also_in` have their own findings.
+fn backport(
+    sources: &mut Sources,
+    (release, also_in): (&str, &BTreeSet<String>),
+    draft: &mut Option<Take>,
+) -> Result<Changes, BuildError> {
     let Some(releases) = sources.previous(release)?.and_then(|before| Releases::new(&before, release)) else {
         return Ok(Changes::new());
     };
@@ -283,11 +295,11 @@ fn backport(sources: &mut Sources, release: &str, draft: &mut Option<Take>) -> R
     let hidden = changed_sources([&old?, &new?]).into_iter().find(is_hidden);
     let before = Release::Maven(sources.running.in_version(&releases.from)?, None);
     let raised = || before.fetch(release, Origins::default(), &mut |_| ())?.raised_dependencies();
-    match hidden
-        .map_or_else(raised, |file| Ok(vec![file]))?
-        .into_iter()
-        .rfind(|file| !sources.is_sibling(file, release))
-    {
+    let is_covered = |file: &str| {
+        sources.is_sibling(file, release)
+            || also_in.iter().any(|name| file == format!("{name}-{release}.jar"))
+    };
+    match hidden.map_or_else(raised, |file| Ok(vec![file]))?.into_iter().rfind(|file| !is_covered(file)) {
         Some(file) => Err(PortError::Outside { file }.into()),
         None => Ok(changes),
     }

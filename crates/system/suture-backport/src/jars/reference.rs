@@ -11,6 +11,7 @@ use suture_classes::jar::Jar;
 use suture_classes::reach::{Ids, Methods, Outlines};
 
 use crate::judge::Doubt;
+use crate::text::statements::with_imports;
 use suture_builder::BuildError;
 use suture_builder::changes::{Changes, Upstream as _, differing, read};
 use suture_builder::maven::sources::Sources;
@@ -103,8 +104,18 @@ impl Reference {
         )
     }
 
-    /// A port with the files that it names, if upstream has added them since the running version.
-    pub(super) fn with_new_files(&self, mut port: Changes) -> Changes {
+    /// A port with the imports and files that it names, if upstream has added them since the running version.
+    pub(super) fn with_new_names(&self, mut port: Changes) -> Changes {
+        for (file, [old, new]) in
+            port.iter_mut().filter(|(file, _)| file.extension().is_some_and(|end| end == "java"))
+        {
+            let released = read(&self.trees[1], file);
+            if let [Some(old), Some(ported), Some(released)] =
+                [&*old, &*new, &released].map(|side| str::from_utf8(side.as_ref()?).ok())
+            {
+                *new = Some(with_imports([old, ported, released]).into_bytes().into());
+            }
+        }
         let mut new = self.new_files();
         new.retain(|file| !port.contains_key(Path::new(file)));
         let mut texts: Vec<_> = port.values().filter_map(|[_, text]| text.clone()).collect();

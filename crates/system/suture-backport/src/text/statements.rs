@@ -60,6 +60,31 @@ fn statements(text: &str) -> Vec<Statement<'_>> {
     all
 }
 
+fn is_import(statement: &Statement<'_>) -> bool {
+    statement.code.starts_with("import ")
+}
+
+/// Where imports can be inserted.
+fn after_package(all: &[Statement<'_>]) -> usize {
+    usize::from(all.first().is_some_and(|own| own.code.starts_with("package ")))
+}
+
+/// A ported file with the release's imports for the names that the port has brought in. An earlier change may have added those.
+pub(crate) fn with_imports([running, ported, released]: [&str; 3]) -> String {
+    let [running, ported, released] = [running, ported, released].map(statements);
+    let (imports, code): (Vec<_>, Vec<_>) = ported.iter().partition(|own| is_import(own));
+    let has = |own: &Statement<'_>, name: &str| own.code.split(' ').any(|token| token == name);
+    let is_missing = |import: &&Statement<'_>| {
+        let name = import.code.trim_end_matches([';', ' ']).rsplit(' ').next().unwrap_or_default();
+        name != "*"
+            && code.iter().any(|own| has(own, name))
+            && !running.iter().chain(imports.iter().copied()).any(|own| has(own, name))
+    };
+    let (head, rest) = ported.split_at(after_package(&ported));
+    let missing = released.iter().filter(|own| is_import(own)).filter(is_missing);
+    head.iter().chain(missing).chain(rest).map(|own| own.text).collect()
+}
+
 /// Whether two edits of these statements have no clear order.
 fn collide(one: &Range<usize>, other: &Range<usize>) -> bool {
     one.start < other.end && other.start < one.end || one == other
@@ -73,7 +98,6 @@ pub(crate) fn merge(file: &Path, sides: [&Content; 3]) -> Result<Option<Content>
     else {
         return Ok(None);
     };
-    let is_import = |own: &Statement<'_>| own.code.starts_with("import ");
     let [(imports, ours), (old_imports, old), (new_imports, new)]: [(Vec<_>, Vec<_>); 3] =
         [ours, old, new].map(|text| statements(text).into_iter().partition(is_import));
     let lines = |all: &[Statement<'_>]| all.iter().flat_map(|own| [&own.code, "\n"]).collect::<String>();
@@ -90,7 +114,7 @@ pub(crate) fn merge(file: &Path, sides: [&Content; 3]) -> Result<Option<Content>
     // An import that the fix removes may be in use elsewhere.
     let is_new =
         |own: &&Statement<'_>| imports.iter().chain(&old_imports).all(|other| other.code != own.code);
-    let at = usize::from(ours[0].code.starts_with("package ")).min(merged.len());
+    let at = after_package(&ours).min(merged.len());
     merged.splice(at..at, imports.iter().chain(new_imports.iter().filter(is_new)).map(|own| own.text));
     Ok(Some(Some(merged.concat().into_bytes().into())))
 }
@@ -113,6 +137,19 @@ mod tests {
         assert_eq!(
             merged([ours, old, new]).unwrap(),
             "package p;\nimport a.A;\nimport b.B;\nvoid f(int  x)\n{\n\tone();\n check(); // ;\n\ttwo(\"}\");\n}\n"
+        );
+    }
+
+    #[test]
+    fn a_port_gets_only_the_imports_that_its_new_names_need() {
+        let running = "package p;\nclass A { Own own; }\n";
+        let ported =
+            "package p;\nimport a.Had;\nclass A { Own own; Had had; int a = Limit.MAX * SIZE; } // Idle\n";
+        let released = "package p;\nimport b.Had;\nimport b.Idle;\nimport b.Limit;\nimport b.Own;\nimport c.*;\n\
+                        import static b.Sizes.SIZE;\nclass A {}\n";
+        assert_eq!(
+            with_imports([running, ported, released]),
+            ported.replace("p;\n", "p;\nimport b.Limit;\nimport static b.Sizes.SIZE;\n")
         );
     }
 

@@ -36,7 +36,10 @@ answers 'new new'
 exits 0 suture fix --undo
 answers 'old old'
 
-# If the advisory names both jars, each gets its own patch.
+# If the advisory names both jars, each gets its own patch, although one requires the other.
+cat >> bin/mvn << END
+[[ \$(< pom.xml) = *exclusions* || ! -e \$(echo answer-1.0.?.jar) ]] || cp "$WORK/repository/words-1.0.\${BASH_REMATCH[2]}.jar" .
+END
 edited=$(jq '.affected += [.affected[0] | .package.name = "org.example:words"]' "$ADVISORIES/CVE-2099-0001.json")
 echo "$edited" > "$ADVISORIES/CVE-2099-0001.json"
 exits 0 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s --json

@@ -19,6 +19,7 @@ public class Answer {
   static String first($1) {
     return Words.of("$2");
   }
+$([ "$2" = old ] || printf '%s\n' '  static final String WORD = "new";' '  static void added() {}')
 
   public static String text() {
     String late = new java.io.File("$WORK/load").exists() ? String.valueOf(new Late()) : "idle";
@@ -45,9 +46,12 @@ junit
 unzip -q words-1.0.0.jar Words.class
 zip --quiet --move repository/junit.jar Words.class
 mkdir -p upstream/src/test/java
+# Neither test compiles without the fix, and the second can't even run.
 echo 'public class AnswerTest {
   @org.junit.jupiter.api.Test
-  public void first() { assert Answer.first().equals("new"); }
+  public void first() { assert Answer.first().equals(Answer.WORD); }
+  @org.junit.jupiter.api.Test
+  public void second() { Answer.added(); }
 }' > upstream/src/test/java/AnswerTest.java
 code ' /* none */ ' new | commit src/main/java/Answer.java 'ANSWER-7: Answer anew'
 code ' /* none */ ' new | release 1.0.1
@@ -74,6 +78,7 @@ json '.updates[0].fates["CVE-2099-0004"].why | contains("still has the code")'
 json '.updates[0].fates["CVE-2099-0003"].why | contains("is loaded") and contains("Mode")'
 # The commit was found by the key of its bug, in the repository that the POM names.
 prints "upstream's AnswerTest.first failed before the port and passed after it"
+json '[.. | objects | select(.name? == "AnswerTest.second").before | tostring] | length > 0 and all(contains("NoSuchMethodError"))'
 touch load
 answers 'new total1 ON'
 exits 0 suture fix --undo

@@ -1,16 +1,17 @@
 //! Compiles the test class that a commit changes against a jar, and runs its changed methods with `JUnit`'s launcher.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use suture_advisory::recipe::is_inner_path;
 use suture_classes::jar::Jar;
+use suture_proposal::upstream::TestOutcome;
 
 use super::javac::{Compiler, copy_libraries, first_error};
 use super::sources::write;
-use crate::changes::{Changes, TestFile, java_tests};
+use crate::changes::{Changes, TestFile, java_tests, read};
 use crate::error::BuildError;
 use crate::package::watched;
 use crate::sandbox::{Mount, files};
@@ -20,6 +21,7 @@ use crate::wrappers::quoted;
 /// It has the engines for `JUnit` 3 to 5, and runs on Java 8.
 pub(super) const LAUNCHER: &str = "org.junit.platform:junit-platform-console-standalone:1.13.4";
 const SOURCE: &str = "/tmp/work/source";
+const RELEASE: &str = "release.jar";
 const QUICK_START: &str = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData";
 
 /// The directory of the default package.
@@ -68,20 +70,55 @@ pub fn changed_tests(file: &TestFile) -> Option<(String, Vec<String>)> {
     Some((class(&file.path)?, names.into_iter().map(str::to_owned).collect()))
 }
 
+/// The file whose class runs the tests of another: that file itself, or the first class beside it that completes an abstract one.
+fn concrete(source: &Path, file: &Path) -> PathBuf {
+    let words = |file: &Path| {
+        let text = String::from_utf8_lossy(&read(source, file).unwrap_or_default()).into_owned();
+        let all = text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
+        all.fold(String::from(" "), |all, word| all + word + " ")
+    };
+    let name = |file: &Path| file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    let is_abstract = |file: &Path| words(file).contains(&format!(" abstract class {} ", name(file)));
+    let (directory, mut pending) = (suture_os::files::directory_of(file), VecDeque::from([file.to_owned()]));
+    let mut others: Vec<_> =
+        super::sources::files(&source.join(directory)).iter().map(|own| directory.join(own)).collect();
+    while let Some(next) = pending.pop_front() {
+        if !is_abstract(&next) {
+            return next;
+        }
+        let extends = |own: &mut PathBuf| {
+            words(own).contains(&format!(" class {} extends {} ", name(own), name(&next)))
+        };
+        pending.extend(others.extract_if(.., extends));
+    }
+    file.to_owned()
+}
+
+/// A file of tests, with what it may need from upstream's later code.
+pub struct Suite<'a> {
+    /// The tests.
+    pub file: &'a TestFile,
+    /// The source files that upstream has added, and that the tested jar lacks.
+    pub added: &'a Changes,
+    /// The jar of the release that has these tests. They are compiled against it if the tested jar doesn't suffice.
+    pub release: &'a [u8],
+}
+
 /// Runs tests of one file. `jar` lies beside the libraries of the tests.
 pub(super) fn run(
     compiler: &Compiler,
     jar: &Path,
-    (file, added): (&TestFile, &Changes),
+    suite @ &Suite { file, .. }: &Suite<'_>,
     names: &[&str],
     deadline: Instant,
 ) -> Result<Outcomes, BuildError> {
-    let class = class(&file.path).unwrap_or_default();
     watched(&mut |_| (), |watch, _| {
         let failed = || BuildError::doing("running the tests");
         let scratch = tempfile::tempdir().map_err(failed())?;
         let (work, mut sandbox) = (scratch.path().join("work"), compiler.sandbox());
-        let (root, libraries) = lay_out((file, added), jar, &work).map_err(failed())?;
+        let (root, libraries) = lay_out(suite, jar, &work).map_err(failed())?;
+        let main = concrete(&work.join("source"), &file.path);
+        let class = class(&main).unwrap_or_default();
         test_run::provide(&mut sandbox, &work).map_err(failed())?;
         sandbox.mount(
             "/tmp/classes",
@@ -101,9 +138,14 @@ pub(super) fn run(
             "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {}:/tmp/work/added {}",
             QUICK_START.replace(' ', " -J"),
             quoted(&sources),
-            quoted(&Path::new(SOURCE).join(&file.path))
+            quoted(&Path::new(SOURCE).join(&main))
         );
-        if let Err(output) = test_run::compile(watch, (&sandbox, &script), deadline).map_err(failed())? {
+        let compile = |script: &str| test_run::compile(watch, (&sandbox, script), deadline).map_err(failed());
+        let own = compile(&script)?;
+        let is_foreign = own.is_err();
+        if let Err(output) = own
+            && compile(&format!("CLASSPATH=/tmp/work/{RELEASE}:$CLASSPATH {script}"))?.is_err()
+        {
             let (_, said) = first_error(&output.replace(&format!("{}/", sources.display()), ""), "");
             let outcome = not_run(&format!("it doesn't compile: {said}"));
             return Ok(names.iter().map(|name| ((*name).to_owned(), outcome.clone())).collect());
@@ -120,14 +162,36 @@ pub(super) fn run(
             );
             let has_run =
                 |said: &str| said.contains(" tests successful") && !said.contains(" 0 tests successful");
-            Ok(((*name).to_owned(), test_run::outcome(watch, (&sandbox, &script), deadline, &has_run)?.0))
+            let (outcome, said) = test_run::outcome(watch, (&sandbox, &script), deadline, &has_run)?;
+            let unlinked = link_error(&said).filter(|_| is_foreign && outcome == TestOutcome::Failed);
+            let why = unlinked.map(|error| format!("it needs code that this version lacks: {error}"));
+            Ok(((*name).to_owned(), why.map_or(outcome, |why| not_run(&why))))
         };
         names.iter().map(outcome).collect::<io::Result<Outcomes>>().map_err(failed())
     })
 }
 
+/// The first error with which the JVM has refused to link a class.
+fn link_error(output: &str) -> Option<&str> {
+    const ERRORS: [&str; 7] = [
+        "AbstractMethod",
+        "IllegalAccess",
+        "IncompatibleClassChange",
+        "NoClassDefFound",
+        "NoSuchField",
+        "NoSuchMethod",
+        "Verify",
+    ];
+    let start = ERRORS.iter().filter_map(|name| output.find(&format!("java.lang.{name}Error"))).min()?;
+    output[start..].lines().next()
+}
+
 /// Fills `work`. Returns the directory of the tests as the sandbox sees it, and the class path of the jars.
-fn lay_out((file, added): (&TestFile, &Changes), jar: &Path, work: &Path) -> io::Result<(PathBuf, String)> {
+fn lay_out(
+    &Suite { file, added, release }: &Suite<'_>,
+    jar: &Path,
+    work: &Path,
+) -> io::Result<(PathBuf, String)> {
     files::directory(suture_os::files::directory_of(work), 0o700)?;
     let (source, root) = (work.join("source"), java_tests(&file.path).unwrap_or(Path::new("")));
     if let Some(archive) = file.archive.as_deref() {
@@ -142,6 +206,7 @@ fn lay_out((file, added): (&TestFile, &Changes), jar: &Path, work: &Path) -> io:
     for (path, [_, text]) in added {
         write(&work.join("added").join(path), text.as_deref().unwrap_or_default())?;
     }
+    write(&work.join(RELEASE), release)?;
     write(&source.join(&file.path), file.sides[1].as_deref().unwrap_or_default())?;
     Ok((Path::new(SOURCE).join(root), copy_libraries(jar, work)?))
 }
@@ -149,6 +214,23 @@ fn lay_out((file, added): (&TestFile, &Changes), jar: &Path, work: &Path) -> io:
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_subclass_runs_the_tests_of_an_abstract_class() {
+        let source = tempfile::tempdir().unwrap();
+        for (name, head) in [
+            ("Base", "public abstract class Base"),
+            ("Alone", "abstract class Alone"),
+            ("Half", "abstract class Half extends Base"),
+            ("Other", "class Other extends Basement"),
+            ("Whole", "class Whole\n    extends Half"),
+        ] {
+            write(&source.path().join(format!("test/p/{name}.java")), format!("{head} {{}}").as_bytes())
+                .unwrap();
+        }
+        let runner = |name| class(&concrete(source.path(), format!("test/p/{name}.java").as_ref())).unwrap();
+        assert_eq!(["Base", "Other", "Alone"].map(runner), ["p.Whole", "p.Other", "p.Alone"]);
+    }
 
     #[test]
     fn only_new_and_changed_test_methods_count() {

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use super::javac::Compiler;
 use super::sources::{Sources, files, write};
 use super::{Coordinates, junit};
-use crate::changes::{Changes, TestFile, Upstream as _, differing};
+use crate::changes::{Changes, Upstream as _, differing};
 use crate::error::{BuildError, PortError};
 use crate::package::jars::{BY_MAVEN, Jars, pair};
 use crate::package::watched;
@@ -93,11 +93,11 @@ impl Rebuilder {
         Ok(Jars::new(self.build(&changes, fix)?, self.path(), self.libraries))
     }
 
-    /// Runs tests of one file on a jar with this content. They may use the new source files that come with it.
+    /// Runs tests of one file on a jar with this content.
     pub fn test(
         &mut self,
         content: &[u8],
-        suite: (&TestFile, &Changes),
+        suite: &junit::Suite<'_>,
         names: &[&str],
         deadline: Instant,
     ) -> Result<Outcomes, BuildError> {
