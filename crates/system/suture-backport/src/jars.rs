@@ -73,9 +73,7 @@ impl JarFixes {
                 *name = rebuilder.sources.published_name(name)?;
             }
         }
-        rebuilder
-            .sources
-            .prefetch(locations.iter().map(|fix| fix.release.as_ref().unwrap_or(&fix.version)))?;
+        rebuilder.sources.prefetch(&locations)?;
         let (mut finder, mut options, mut fixes) = (Finder::default(), Vec::new(), Vec::new());
         for location in &locations {
             let (mut fix, ports) = finder.find(location, &mut rebuilder.sources, on_step)?;

@@ -9,7 +9,7 @@ use suture_advisory::recipe::{Releases, Take};
 use suture_builder::changes::{Changes, Content, TestFile, Upstream as _, differing};
 use suture_builder::maven::junit;
 use suture_builder::maven::sources::Sources;
-use suture_builder::{BuildError, Origins, PortError, Release, patch};
+use suture_builder::{BuildError, PortError, patch};
 use suture_classes::graft::changed_sources;
 use suture_classes::jar::Jar;
 
@@ -76,7 +76,7 @@ impl Finder {
         let is_free = !names.is_empty() && names.is_disjoint(&location.also_in);
         let joined = is_free.then(|| tolerated(sources.with_siblings(&names))).transpose()?;
         let Some(Ok(mut joined)) = joined else { return Ok(alone) };
-        joined.prefetch(location.release.iter())?;
+        joined.prefetch(std::slice::from_ref(location))?;
         let own = (take(&mut self.published), take(&mut self.releases));
         let (fix, ports) = self.find_in(location, &mut joined, on_step)?;
         let joined = Some((joined, take(&mut self.published)));
@@ -293,8 +293,7 @@ fn backport(
         !suture_advisory::recipe::is_inner_path(file) || differing(&trees, [file.into()]).is_empty()
     };
     let hidden = changed_sources([&old?, &new?]).into_iter().find(is_hidden);
-    let before = Release::Maven(sources.running.in_version(&releases.from)?, None);
-    let raised = || before.fetch(release, Origins::default(), &mut |_| ())?.raised_dependencies();
+    let raised = || sources.raised_dependencies(&releases);
     let is_covered = |file: &str| {
         sources.is_sibling(file, release)
             || also_in.iter().any(|name| file == format!("{name}-{release}.jar"))

@@ -47,11 +47,11 @@ impl Jars {
         source: Option<&DebianSource>,
         origins: Origins<'_>,
     ) -> Result<Coverage, BuildError> {
-        let [package, _, to] = self.releases()?;
+        let [package, version, to] = self.releases()?;
         if let Some(DebianSource(package)) = source {
             return watched(&mut |_| (), |watch, _| debian::of_binary_update(watch, package, to, origins));
         }
-        let raised = self.raised_dependencies()?;
+        let raised = raised_dependencies([&self.path, &Self::fixed_beside(&self.path)], [version, to])?;
         let why = || {
             format!(
                 "the fix may be in {}, which {package} {to} requires and the patch doesn't contain",
@@ -68,21 +68,25 @@ impl Jars {
             _ => Err(unknown()),
         }
     }
+}
 
-    /// The jars that the new release of Maven requires in other versions, if their changes may concern it.
-    pub fn raised_dependencies(&self) -> Result<Vec<String>, BuildError> {
-        let ([_, version, to], fixed) = (self.releases()?, Self::fixed_beside(&self.path));
-        let [before, after] = [&self.path, &fixed].map(|jar| dependencies(jar).map_err(failed()));
-        // Projects release all their jars with one version, whether they have changed or not.
-        let is_unaffected_sibling = |name: &str| {
-            let earlier = self.path.with_file_name(name.replace(&format!("-{to}"), &format!("-{version}")));
-            let (Ok(old), Ok(new)) = (fs::read(earlier), fs::read(fixed.with_file_name(name))) else {
-                return false;
-            };
-            suture_classes::calls_changed_code(&self.pair.new, [&old, &new]) == Some(false)
+/// The jars that a new release of Maven requires in other versions, if their changes may concern it.
+/// Each of the two `jars` lies beside those that it requires.
+pub(super) fn raised_dependencies(
+    jars @ [old, new]: [&Path; 2],
+    [from, to]: [&str; 2],
+) -> Result<Vec<String>, BuildError> {
+    let ([before, after], content) =
+        (jars.map(|jar| dependencies(jar).map_err(failed())), fs::read(new).map_err(failed())?);
+    // Projects release all their jars with one version, whether they have changed or not.
+    let is_unaffected_sibling = |name: &str| {
+        let earlier = old.with_file_name(name.replace(&format!("-{to}"), &format!("-{from}")));
+        let (Ok(old), Ok(new)) = (fs::read(earlier), fs::read(new.with_file_name(name))) else {
+            return false;
         };
-        Ok(after?.difference(&before?).filter(|name| !is_unaffected_sibling(name)).cloned().collect())
-    }
+        suture_classes::calls_changed_code(&content, [&old, &new]) == Some(false)
+    };
+    Ok(after?.difference(&before?).filter(|name| !is_unaffected_sibling(name)).cloned().collect())
 }
 
 fn failed() -> impl FnOnce(std::io::Error) -> BuildError {

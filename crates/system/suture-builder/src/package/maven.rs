@@ -130,11 +130,19 @@ impl Coordinates {
     /// The same, and the version `to` at [`Jars::fixed_beside`], whose content it also returns.
     pub(super) fn fetch(&self, to: &str, into: &Path) -> Result<(PathBuf, Vec<u8>), BuildError> {
         let (fixed, failed) = (self.in_version(to)?, || BuildError::doing("fetching the jars"));
-        let old = self.copy_into(into)?;
+        let (old, place) = (into.join(self.file()), tempfile::tempdir().map_err(failed())?);
         let new = Jars::fixed_beside(&old);
         let directory = suture_os::files::directory_of(&new);
-        std::fs::create_dir(directory).map_err(failed())?;
-        copy_dependencies(&fixed.element(true), directory)?.map_err(|said| self.missing(to, said))?;
+        let fetched = copy_each(&[self, &fixed].map(|own| own.element(true)), &[], place.path())?;
+        for ((own, from), into) in [self, &fixed].into_iter().zip(fetched).zip([into, directory]) {
+            if from.join(own.file()).exists() {
+                copy_jars(&from, into).map_err(failed())?;
+            } else {
+                // A run of its own tells why it fails.
+                copy_dependencies(&own.element(true), into)?
+                    .map_err(|said| self.missing(own.version(), said))?;
+            }
+        }
         std::fs::rename(directory.join(fixed.file()), &new).map_err(failed())?;
         Ok((old, std::fs::read(new).map_err(failed())?))
     }
@@ -199,7 +207,7 @@ pub fn published_jars(names: &BTreeMap<String, String>) -> Vec<Vec<u8>> {
         let found = Jar::open(content.as_slice(), content.len() as u64).ok()?.build_id();
         (found == **build).then_some(content)
     };
-    wanted.iter().zip(copy_each(&lists, place.path()).unwrap_or_default()).filter_map(read).collect()
+    wanted.iter().zip(copy_each(&lists, &[], place.path()).unwrap_or_default()).filter_map(read).collect()
 }
 
 /// Adds the repository of the artifact that a message names, if it is known. That artifact may be a dependency.
@@ -228,8 +236,15 @@ fn copy_dependencies(dependencies: &str, into: &Path) -> Result<Result<(), Strin
     watched(&mut |_| (), |watch, _| maven(watch, &[format!("{PLUGIN}:copy-dependencies")], into))
 }
 
-/// Copies each list into a directory of its own, if it can. Starting Maven takes longer than most lists do.
-fn copy_each(lists: &[String], into: &Path) -> Result<Vec<PathBuf>, BuildError> {
+fn copy_jars(from: &Path, into: &Path) -> std::io::Result<()> {
+    std::fs::create_dir_all(into)?;
+    let mut jars =
+        sources::files(from).into_iter().filter(|file| file.extension().is_some_and(|end| end == "jar"));
+    jars.try_for_each(|file| std::fs::copy(from.join(&file), into.join(file)).map(drop))
+}
+
+/// Copies each list into a directory of its own, if it can, and gives Maven `more` to do. Starting it takes longer than most lists do.
+fn copy_each(lists: &[String], more: &[String], into: &Path) -> Result<Vec<PathBuf>, BuildError> {
     let (mut modules, mut directories) = (String::new(), Vec::new());
     for (at, list) in lists.iter().enumerate() {
         let name = format!("list{at}");
@@ -238,7 +253,7 @@ fn copy_each(lists: &[String], into: &Path) -> Result<Vec<PathBuf>, BuildError> 
         directories.push(into.join(name));
     }
     write_project("fix", &format!("<packaging>pom</packaging><modules>{modules}</modules>"), into)?;
-    let arguments = ["--fail-never", &format!("{PLUGIN}:copy-dependencies")];
+    let arguments = [&["--fail-never".to_owned(), format!("{PLUGIN}:copy-dependencies")], more].concat();
     watched(&mut |_| (), |watch, _| maven(watch, &arguments, into)).map(|_| directories)
 }
 

@@ -5,16 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, is_inner_path};
 use suture_classes::jar::{Jar, is_description};
 
-use super::{Coordinates, copy_dependencies, copy_each, maven, write_project};
+use super::{Coordinates, copy_dependencies, copy_each, copy_jars, maven, write_project};
 use crate::changes::{Changes, Upstream, differing};
 use crate::cleanup::WorkDirectory;
 use crate::error::BuildError;
+use crate::package::jar_coverage::raised_dependencies;
 use crate::package::watched;
 
 const SOURCES: &str = "sources";
+const POM_FILE: &str = "effective.xml";
 const EFFECTIVE_POM: &str = "org.apache.maven.plugins:maven-help-plugin:3.5.2:effective-pom";
 
 /// Fetches the releases of an artifact.
@@ -84,18 +87,30 @@ impl Sources {
         self.siblings.iter().any(|own| own.running.in_version(version).is_ok_and(|own| own.file() == file))
     }
 
-    /// Fetches in one run of Maven what a comparison with these releases needs. Each part that fails is tried again later.
-    pub fn prefetch<'r>(&mut self, releases: impl Iterator<Item = &'r String>) -> Result<(), BuildError> {
+    /// Fetches in one run of Maven what a comparison with the releases of these fixes needs. Each part that fails is tried again later.
+    pub fn prefetch(&mut self, fixes: &[FixLocation]) -> Result<(), BuildError> {
         let mut wanted = BTreeSet::from([self.running.version().to_owned()]);
-        for release in releases.filter(|release| self.running.in_version(release).is_ok()) {
-            wanted.extend([release.clone(), self.before(release), since(release)]);
+        let mut with_libraries = wanted.clone();
+        for fix in fixes {
+            let release = fix.release.as_ref().unwrap_or(&fix.version);
+            if self.running.in_version(release).is_ok() {
+                let pair = [release.clone(), self.before(release)];
+                with_libraries.extend(
+                    pair.clone().into_iter().filter(|_| fix.recipe.is_none() && fix.release.is_some()),
+                );
+                wanted.extend(pair.into_iter().chain([since(release)]));
+            }
         }
-        let list = |wanted: &String| {
-            [self.running.1.as_deref(), Some(SOURCES)].map(|kind| self.element(wanted, kind)).concat()
-        };
-        let (lists, place): (Vec<_>, _) =
-            (wanted.iter().map(list).collect(), tempfile::tempdir().map_err(failed())?);
-        for (wanted, directory) in wanted.iter().zip(copy_each(&lists, place.path())?) {
+        let kind = self.running.1.as_deref();
+        let alone = wanted
+            .iter()
+            .map(|own| [kind, Some(SOURCES)].map(|kind| self.artifact_of(own, kind).element(false)).concat());
+        let lists = alone
+            .chain(with_libraries.iter().map(|own| self.artifact_of(own, kind).element(true)))
+            .collect::<Vec<_>>();
+        let place = tempfile::tempdir_in(self.directory.path()).map_err(failed())?;
+        let mut directories = copy_each(&lists, &self.pom_request(), place.path())?.into_iter();
+        for (wanted, directory) in wanted.iter().zip(&mut directories) {
             if let Ok(version) = self.store(&directory)? {
                 let jar = self.running.in_version(&version)?.file();
                 // Otherwise `jar` fetches it.
@@ -103,7 +118,33 @@ impl Sources {
                 self.resolved.extend([wanted, &version].map(|key| (key.clone(), Ok(version.clone()))));
             }
         }
+        for (wanted, directory) in with_libraries.iter().zip(directories) {
+            if let Some(Ok(version)) = self.resolved.get(wanted) {
+                // Otherwise `among_libraries` fetches them.
+                let _ = fs::rename(directory, self.libraries_of(version));
+            }
+        }
+        self.pom = fs::read_to_string(place.path().join(POM_FILE)).map(OnceCell::from).unwrap_or_default();
         Ok(())
+    }
+
+    fn libraries_of(&self, version: &str) -> PathBuf {
+        self.directory.path().join(format!("{version} with libraries"))
+    }
+
+    /// The path of a release's jar, beside those that it requires.
+    fn among_libraries(&self, version: &str) -> Result<PathBuf, BuildError> {
+        let (release, directory) = (self.running.in_version(version)?, self.libraries_of(version));
+        let path = directory.join(release.file());
+        if path.exists() { Ok(path) } else { release.copy_into(&directory) }
+    }
+
+    /// The jars that the later release requires in other versions, if their changes may concern it.
+    pub fn raised_dependencies(
+        &self,
+        Releases { from, to, .. }: &Releases,
+    ) -> Result<Vec<String>, BuildError> {
+        raised_dependencies([&self.among_libraries(from)?, &self.among_libraries(to)?], [from, to])
     }
 
     /// The published name of a release. Advisories often leave out a suffix, such as that of Jetty's `9.4.56.v20240826`.
@@ -131,11 +172,10 @@ impl Sources {
         format!("[{},{release})", self.running.version())
     }
 
-    /// The dependency on a version or a range of the artifact.
-    fn element(&self, wanted: &str, classifier: Option<&str>) -> String {
+    /// A version or a range of the artifact.
+    fn artifact_of(&self, wanted: &str, classifier: Option<&str>) -> Coordinates {
         let [group, artifact, _] = &self.running.0;
         Coordinates([group, artifact, wanted].map(str::to_owned), classifier.map(str::to_owned))
-            .element(false)
     }
 
     /// The release before this one, if both are of one line, or each begins one. Otherwise it need not be an ancestor.
@@ -185,7 +225,7 @@ impl Sources {
 
     fn download(&self, wanted: &str) -> Result<Result<String, String>, BuildError> {
         let into = tempfile::tempdir().map_err(failed())?;
-        match copy_dependencies(&self.element(wanted, Some(SOURCES)), into.path())? {
+        match copy_dependencies(&self.artifact_of(wanted, Some(SOURCES)).element(false), into.path())? {
             Ok(()) => self.store(into.path()),
             Err(said) => Ok(Err(said)),
         }
@@ -230,7 +270,8 @@ impl Sources {
         let (own, optional) = (self.running.element(true), self.uninherited(false)?);
         // Most files compile without the optional ones, of which some may be unpublished.
         if optional.is_empty() || copy_dependencies(&[&*own, &optional].concat(), into)?.is_err() {
-            return self.running.copy_into(into);
+            let path = self.among_libraries(self.running.version())?;
+            copy_jars(suture_os::files::directory_of(&path), into).map_err(failed())?;
         }
         Ok(into.join(self.running.file()))
     }
@@ -257,16 +298,22 @@ impl Sources {
     }
 
     /// Maven only reads the artifact's POM here. As the project of a build, it would load its extensions.
+    fn pom_request(&self) -> [String; 3] {
+        [
+            EFFECTIVE_POM.to_owned(),
+            format!("-Doutput={POM_FILE}"),
+            format!("-Dartifact={}", self.running.0.join(":")),
+        ]
+    }
+
     fn pom(&self) -> Result<&str, BuildError> {
         if let Some(text) = self.pom.get() {
             return Ok(text);
         }
         let place = tempfile::tempdir().map_err(failed())?;
-        let arguments =
-            [EFFECTIVE_POM, "-Doutput=effective.xml", &format!("-Dartifact={}", self.running.0.join(":"))];
         write_project("fix", "", place.path())?;
-        let answered = watched(&mut |_| (), |watch, _| maven(watch, &arguments, place.path()))?;
-        let text = answered.ok().and_then(|()| fs::read_to_string(place.path().join("effective.xml")).ok());
+        let answered = watched(&mut |_| (), |watch, _| maven(watch, &self.pom_request(), place.path()))?;
+        let text = answered.ok().and_then(|()| fs::read_to_string(place.path().join(POM_FILE)).ok());
         Ok(self.pom.get_or_init(|| text.unwrap_or_default()))
     }
 }
