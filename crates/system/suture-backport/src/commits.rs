@@ -16,11 +16,15 @@ use suture_builder::changes::{Changes, Content, TestFile, java_tests};
 
 /// A larger commit is a release rather than a fix.
 const FILES_MAX: usize = 500;
-/// The most that the changed code of a commit may have, and also its directories of Java tests.
+/// The most that the changed code of a commit may have, and also each of its directories of Java tests.
 const BYTES_MAX: u64 = 64 << 20;
+const TEST_DIRECTORIES_MAX: usize = 8;
 /// The directories with tests and documents.
 const ASIDE: [&str; 8] =
     ["test", "tests", "testdata", "doc", "docs", "release-notes", ".changelog", ".github"];
+
+/// A zip archive of each directory.
+type Archives = BTreeMap<PathBuf, Rc<[u8]>>;
 
 /// One commit.
 #[derive(Clone)]
@@ -29,8 +33,8 @@ pub(crate) struct Fetched {
     pub(super) changes: Changes,
     /// The first line of its message.
     pub(super) subject: String,
-    /// A zip archive of the directories in which it changes Java tests, for their helpers and resources.
-    test_directories: Option<Rc<[u8]>>,
+    /// The directories in which it changes Java tests, for their helpers and resources.
+    test_directories: Archives,
 }
 
 impl Fetched {
@@ -39,7 +43,7 @@ impl Fetched {
         let root = root(&self.changes, trees);
         let test = |(path, sides): (&PathBuf, &[_; 2])| {
             let (path, archive) = match java_tests(path) {
-                Some(_) => (path.as_path(), self.test_directories.clone()),
+                Some(directory) => (path.as_path(), self.test_directories.get(directory).cloned()),
                 None => (path.strip_prefix(root.as_ref()?).ok().filter(|_| is_test(path))?, None),
             };
             is_inner_path(&path.to_string_lossy()).then(|| TestFile {
@@ -89,13 +93,16 @@ impl Repositories {
             history.last().ok_or_else(|| format!("{repository} has no tag for {release}"))?.clone();
         let missing = || format!("the tests of {release} can't be read");
         let git = self.stores.get(repository).ok_or_else(missing)?;
-        download(git, repository, &hash)?;
-        let archive =
-            test_directories(git, &hash, files.iter().map(|file| &file.path)).ok_or_else(missing)?;
-        let all = Jar::open(&*archive, archive.len() as u64).map_err(|_| missing())?;
+        git.download_commit(repository, &hash)?;
+        let archives = test_directories(git, (repository, &hash), files.iter().map(|file| &file.path));
+        if archives.is_empty() {
+            return Err(missing());
+        }
         let later = |file: &TestFile| {
-            let sides = [file.sides[1].clone(), Some(all.read(file.path.to_str()?).ok()?.into())];
-            Some(TestFile { path: file.path.clone(), sides, archive: Some(Rc::clone(&archive)) })
+            let archive = archives.get(java_tests(&file.path)?)?;
+            let text = Jar::open(&**archive, archive.len() as u64).ok()?.read(file.path.to_str()?).ok()?;
+            let sides = [file.sides[1].clone(), Some(text.into())];
+            Some(TestFile { path: file.path.clone(), sides, archive: Some(Rc::clone(archive)) })
         };
         Ok(files.iter().filter_map(later).collect())
     }
@@ -223,16 +230,21 @@ impl Repositories {
     }
 }
 
-/// Downloads a commit and its parents.
-fn download(git: &Git, repository: &str, hash: &str) -> Result<(), String> {
-    let name = format!("{hash}:refs/fixes/{hash}");
-    git.run(&["fetch", "--quiet", "--no-tags", "--no-auto-gc", "--depth=2", "--", repository, &name])
-        .map(drop)
-}
-
 fn fetch(git: &Git, Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
-    download(git, repository, hash)?;
+    git.download_commit(repository, hash)?;
     let listed = git.text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
+    let (mut blobs, entries) = (BTreeMap::new(), listed.split('\0').collect::<Vec<_>>());
+    // Each entry is `:MODE MODE OLD NEW STATUS`, and then a path.
+    for [entry, path] in entries.as_chunks().0 {
+        if is_code(path.as_ref()) || !is_aside(path.as_ref()) {
+            let blob = |at| entry.split(' ').nth(at).filter(|blob| blob.contains(|digit| digit != '0'));
+            blobs.insert(*path, [2, 3].map(blob));
+        }
+    }
+    if blobs.len() > FILES_MAX {
+        return Err(format!("it changes more than {FILES_MAX} files"));
+    }
+    git.download_files(repository, hash, &|blob| blobs.values().flatten().any(|own| *own == Some(blob)))?;
     let (mut changes, mut bytes) = (Changes::new(), 0);
     let mut read = |blob: &str| {
         bytes += git.text(&["cat-file", "-s", blob])?.trim().parse().unwrap_or(BYTES_MAX);
@@ -241,32 +253,35 @@ fn fetch(git: &Git, Commit { repository, hash, .. }: &Commit) -> Result<Fetched,
         }
         git.run(&["cat-file", "blob", blob]).map(Into::into)
     };
-    // Each entry is `:MODE MODE OLD NEW STATUS`, and then a path.
-    for [entry, path] in listed.split('\0').collect::<Vec<_>>().as_chunks().0 {
-        if changes.len() == FILES_MAX {
-            return Err(format!("it changes more than {FILES_MAX} files"));
-        } else if is_code(path.as_ref()) || !is_aside(path.as_ref()) {
-            let [old, new] = [2, 3].map(|at| {
-                let blob = entry.split(' ').nth(at).filter(|blob| blob.contains(|digit| digit != '0'));
-                blob.map(&mut read).transpose()
-            });
-            changes.insert(path.into(), [old?, new?]);
-        }
+    for (path, sides) in blobs {
+        let [old, new] = sides.map(|blob| blob.map(&mut read).transpose());
+        changes.insert(path.into(), [old?, new?]);
     }
     let subject = git.text(&["log", "-1", "--no-show-signature", "--format=%s", hash])?;
-    Ok(Fetched { test_directories: test_directories(git, hash, changes.keys()), subject, changes })
+    Ok(Fetched {
+        test_directories: test_directories(git, (repository, hash), changes.keys()),
+        subject,
+        changes,
+    })
 }
 
-/// A zip archive of the directories of Java tests that have these files. Without it, only tests that need no helper compile.
-fn test_directories<'f>(git: &Git, hash: &str, files: impl Iterator<Item = &'f PathBuf>) -> Option<Rc<[u8]>> {
-    let tests: BTreeSet<_> = files.filter_map(|file| java_tests(file)?.to_str()).collect();
-    let archive = git.path().join("tests.zip");
-    let output = format!("--output={}", archive.display());
-    let arguments = ["--literal-pathspecs", "archive", "--format=zip", "-1", &output, hash, "--"];
-    let is_archived = !tests.is_empty()
-        && git.run(&arguments.into_iter().chain(tests).collect::<Vec<_>>()).is_ok()
-        && archive.metadata().is_ok_and(|file| file.len() <= BYTES_MAX);
-    is_archived.then(|| std::fs::read(archive).ok()).flatten().map(Into::into)
+/// The directories of Java tests that have these files. Without its directory, only a test that needs no helper compiles.
+fn test_directories<'f>(
+    git: &Git,
+    (repository, hash): (&str, &str),
+    files: impl Iterator<Item = &'f PathBuf>,
+) -> Archives {
+    let archive = |directory: &Path| {
+        let (name, file) = (directory.to_str()?, git.path().join("tests.zip"));
+        let tree = format!("{hash}:{name}");
+        git.download_files(repository, &tree, &|_| true).ok()?;
+        let [prefix, output] = [format!("--prefix={name}/"), format!("--output={}", file.display())];
+        git.run(&["archive", "--format=zip", "-1", &prefix, &output, &tree]).ok()?;
+        file.metadata().ok().filter(|file| file.len() <= BYTES_MAX)?;
+        Some((directory.to_owned(), std::fs::read(file).ok()?.into()))
+    };
+    let all: BTreeSet<_> = files.filter_map(|file| java_tests(file)).collect();
+    all.into_iter().filter_map(archive).take(TEST_DIRECTORIES_MAX).collect()
 }
 
 /// The changes of these files of a component, which may lie in any directory of its repository.

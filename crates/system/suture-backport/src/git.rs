@@ -19,6 +19,11 @@ const DOWNLOAD_BYTES_MAX: u64 = 1 << 30;
 /// A security fix is seldom merged long before its release.
 const HISTORY_DEPTH: &str = "--depth=300";
 
+const FETCH_WITHOUT_FILES: [&str; 5] =
+    ["fetch", "--quiet", "--no-tags", "--no-auto-gc", "--filter=blob:none"];
+/// Their hashes must fit on a command line.
+const FILES_PER_REQUEST: usize = 2000;
+
 /// A redirect may lead to these too.
 const UNENCRYPTED: [&str; 2] = ["http", "ftp"];
 /// Credential helpers that answer only for the hosts whose logins they have stored.
@@ -123,6 +128,29 @@ impl Git {
 
     pub(super) fn text(&self, arguments: &[&str]) -> Result<String, String> {
         self.run(arguments).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    /// Downloads a commit and its parents, without the contents of their files if the host can leave those out.
+    pub(super) fn download_commit(&self, repository: &str, hash: &str) -> Result<(), String> {
+        let name = format!("{hash}:refs/fixes/{hash}");
+        self.run(&[&FETCH_WITHOUT_FILES[..], &["--depth=2", "--", repository, &name]].concat()).map(drop)
+    }
+
+    /// Downloads some contents of such a commit, or of a directory in it, together. Git would ask for each by itself when it is read.
+    pub(super) fn download_files(
+        &self,
+        repository: &str,
+        object: &str,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Result<(), String> {
+        let listed = self.text(&["rev-list", "--objects", "--missing=print", "--quiet", object])?;
+        let missing = listed.lines().filter_map(|line| line.strip_prefix('?'));
+        let missing: Vec<_> = missing.filter(|blob| is_wanted(blob)).collect();
+        // Otherwise the host would take it that all files of the known commits are here.
+        let setting = ["-c", "fetch.negotiationAlgorithm=noop"];
+        missing.chunks(FILES_PER_REQUEST).try_for_each(|blobs| {
+            self.run(&[&setting[..], &FETCH_WITHOUT_FILES, &["--", repository], blobs].concat()).map(drop)
+        })
     }
 
     /// The hashes of the ancestors of all tags that have a version in their name.

@@ -32,6 +32,7 @@ release() {
   git -C upstream tag "$1"
 }
 
+commit manual.pdf <<< large
 code '"old"' old | commit java/Answer.java
 code '"old"' old | maven_release 1.0.0
 java_daemon
@@ -50,6 +51,9 @@ code '"NEW".toLowerCase()' new | commit java/Answer.java 'Check each redirect'
 release 1.0.2 '"NEW".toLowerCase()' new Exception
 EDIT='.summary = "Improper escaping of quotes in a greeting"' advisory CVE-2099-0001 Maven org.example:answer 0 1.0.2
 EDIT='.summary = "An open redirect"' advisory CVE-2099-0002 Maven org.example:answer 0 1.0.2
+# Like most hosts, this one can leave files out. It has lost a large one, which nothing needs.
+git -C upstream config uploadpack.allowFilter true
+rm "upstream/.git/objects/$(git hash-object upstream/manual.pdf | sed 's,^..,&/,')"
 mkdir lib
 cp server-1.0.0.jar repository/answer-1.0.0.jar lib
 start_java -cp "$WORK/lib/*" Server
