@@ -66,10 +66,12 @@ fn commits(
         ));
     }
     // An advisory's link may be another part of the fix, but by itself it proves nothing.
-    match repositories.resolve(&fix.commits, fixed) {
-        Ok([inside, _]) if !found.is_empty() => found.extend(inside),
-        Err(error @ PortError::NoCommit { .. }) => return Err(error),
-        _ => {}
+    for link in &fix.commits {
+        match repositories.resolve(std::slice::from_ref(link), fixed) {
+            Ok([inside, _]) if !found.is_empty() => found.extend(inside),
+            Err(error @ PortError::NoCommit { .. }) => return Err(error),
+            _ => {}
+        }
     }
     let mut seen = BTreeSet::new();
     found.retain(|commit| seen.insert(commit.hash.clone()));

@@ -101,6 +101,8 @@ pub struct Split {
     pub part: Option<Compared>,
     /// How often the program was built with a fix.
     pub builds: usize,
+    /// Whether the commits of some CVE could not be downloaded, which may work another time.
+    pub lacks_commits: bool,
 }
 
 impl Built {

@@ -135,6 +135,7 @@ impl<'t> Evidence<'t> {
             whole if whole.changes_nothing() => FixStatus::NotInProgram,
             whole => open(whole.refusal()),
         });
+        self.is_conclusive &= built.split.iter().all(|split| !split.lacks_commits);
         let mut contained = BTreeSet::new();
         for verdict in built.split.iter().flat_map(|split| &split.verdicts) {
             let Some(id) = &verdict.id else { continue };

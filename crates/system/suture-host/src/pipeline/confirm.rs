@@ -37,8 +37,8 @@ pub(super) fn differences(
     }
     let [old, new] = [&built.new, &whole.0.new].map(|content| BuildFile { path: artifact, content });
     let rest = Compared::of(&old, &new, &Settings::default(), None)?;
-    let starts: BTreeSet<_> =
-        affected(report).map(|(name, _)| name).chain(edited(series, part, whole.1)).map(stem).collect();
+    let own: BTreeSet<_> = affected(report).map(|(name, _)| stem(name)).collect();
+    let starts = &own | &edited((series, part), &own, whole.1);
     // A comparison that ends early lists nothing.
     let Report { changed, data, .. } = &rest.report;
     if changed.is_empty() && data.is_empty() && rest.delta.is_none() && !rest.changes_nothing() {
@@ -53,15 +53,30 @@ pub(super) fn differences(
 }
 
 /// For each line of a part, the last function before it that the whole update changes.
-fn edited<'r>(series: &Series, part: &Part, whole: &'r Report) -> Vec<&'r str> {
+///
+/// If a patch has had no effect on those, which `effective` tells, its code may be inlined into any other of its file.
+fn edited<'r>(
+    (series, part): (&Series, &Part),
+    effective: &BTreeSet<&str>,
+    whole: &'r Report,
+) -> BTreeSet<&'r str> {
     let mut files = BTreeMap::<&str, BTreeMap<u32, &str>>::new();
     for function in &whole.changed {
-        files.entry(&function.file).or_default().insert(function.line, &function.name);
+        files.entry(&function.file).or_default().insert(function.line, stem(&function.name));
     }
-    let mut all = Vec::new();
+    let mut all = BTreeSet::new();
     for (file, functions) in files {
-        let lines = series.lines(part, file).into_iter();
-        all.extend(lines.filter_map(|line| functions.range(..=line).next_back().map(|(_, name)| *name)));
+        for lines in
+            part.iter().map(|patch| series.lines(&[*patch].into(), file)).filter(|lines| !lines.is_empty())
+        {
+            let near =
+                lines.iter().filter_map(|line| functions.range(..=line).next_back().map(|(_, name)| *name));
+            if near.clone().any(|name| effective.contains(name)) {
+                all.extend(near);
+            } else {
+                all.extend(functions.values());
+            }
+        }
     }
     all
 }

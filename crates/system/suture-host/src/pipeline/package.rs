@@ -64,12 +64,14 @@ pub(super) fn run(
         return unsplit(file, &pair, settings, observer).map(Outcome::from);
     }
     let mut series = package_series(order, version, patches, &mut stages(observer)).map_err(failed)?;
+    let mut lacks_commits = false;
     if let (PackageFix::Update { fixes, releases, tries_whole, .. }, true) =
         (&package.fix, series.needs_commits())
     {
         let commits = PackageCommits::fetch(fixes, releases.each_ref().map(String::as_str), &mut |what| {
             observer.step(what);
         });
+        lacks_commits = commits.is_incomplete;
         series.port(commits.by_id).map_err(failed)?;
         if let Some((id, why)) =
             series.unlocated().first_key_value().filter(|_| !series.is_ported() && !tries_whole)
@@ -78,7 +80,7 @@ pub(super) fn run(
                 "the update is another upstream release, in which no fix can be located ({id}: {why})"
             );
             let failure =
-                if commits.is_incomplete { Failure::usage(what) } else { Failure::not_live_patchable(what) };
+                if lacks_commits { Failure::usage(what) } else { Failure::not_live_patchable(what) };
             return Err(failure.help("--new-releases tries the whole release"));
         }
     }
@@ -94,7 +96,7 @@ pub(super) fn run(
     if request.if_changed && matches!(pair, Err(BuildError::Package(PackageError::Unchanged { .. }))) {
         return Ok(Outcome::Unchanged(file.clone(), coverage));
     }
-    let built = Job { series: &series, artifact: file, settings }.run(
+    let built = Job { series: &series, artifact: file, settings, lacks_commits }.run(
         pair.map_err(failed)?,
         fix.or_else(|| Some(series.changes())),
         &mut |fix| build_package(order, Fix::Patch(fix), &mut |_| ()),

@@ -107,7 +107,7 @@ pub(super) fn run(
     let whole = series.fix(&series.whole()).map_err(failed)?;
     let mut builds = Builds::start(order, &whole, &mut stages(observer)).map_err(failed)?;
     let pair = builds.with(&whole, &mut stages(observer)).map_err(failed)?;
-    Job { series, artifact, settings }
+    Job { series, artifact, settings, lacks_commits: false }
         .run(pair, Some(whole), &mut |fix| builds.with(fix, &mut |_| ()), observer)
         .map(Outcome::from)
 }

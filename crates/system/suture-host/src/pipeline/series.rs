@@ -19,6 +19,7 @@ pub(super) struct Job<'a> {
     pub(super) series: &'a Series,
     pub(super) artifact: &'a Path,
     pub(super) settings: &'a Settings,
+    pub(super) lacks_commits: bool,
 }
 
 impl Job<'_> {
@@ -30,7 +31,7 @@ impl Job<'_> {
         build: &mut dyn FnMut(&[u8]) -> Result<Pair, BuildError>,
         observer: &mut dyn Observer,
     ) -> Result<Built, Failure> {
-        let Self { series, artifact, settings } = self;
+        let &Self { series, artifact, settings, lacks_commits } = self;
         let whole = compare(artifact, &pair, settings, observer)?;
         let needs = series.needs().map_err(|error| failure(&error))?;
         let mut parts = Parts {
@@ -47,7 +48,11 @@ impl Job<'_> {
         let (pair, fix, part) =
             live.map_or((pair, fix, None), |(pair, fix, part)| (pair, Some(fix), Some(part)));
         observer.builds(&pair)?;
-        Ok(Built { fix, split: Some(Split { verdicts: split.verdicts, part, builds }), ..Built::new(whole) })
+        Ok(Built {
+            fix,
+            split: Some(Split { verdicts: split.verdicts, part, builds, lacks_commits }),
+            ..Built::new(whole)
+        })
     }
 }
 
@@ -95,7 +100,7 @@ impl Parts<'_> {
         part: &Part,
         files: &BTreeSet<String>,
     ) -> Result<(Trial, BTreeSet<String>), Failure> {
-        let Job { series, artifact, settings } = self.job;
+        let Job { series, artifact, settings, .. } = self.job;
         self.builds += 1;
         let names =
             [files.iter().map(|file| format!("all of {file}")).collect(), series.names(part)].concat();

@@ -22,7 +22,10 @@ change() {
 } | commit checks.c
 echo 'const char *helper(int is_strict) { return "open"; }' | commit helper.c
 { echo 'struct state { long used; } state;' && function_of grown 'state.used++ < 0 ? "" : "open"'; } | commit state.c
-{ echo 'static const char *mode(int is_strict) { return "open"; }' && function_of unused 0 && function_of inlined 'mode(0)'; } | commit modes.c
+{
+  echo 'static const char *mode(int is_strict) { return "open"; }' && function_of unused 0
+  echo 'static const char *chosen(void) { return mode(0); }' && function_of inlined 'chosen()'
+} | commit modes.c
 git -C upstream tag v1.0
 UPSTREAM=upstream c_package 1.0-1 vulnerable 'First release.'
 
@@ -32,7 +35,7 @@ tracked=$(change 'Be strict' checks.c 's/helper(0)/helper(1)/')
 change 'Check a link' checks.c '/linked/s/open/closed/' > /dev/null
 unrelated=$(change 'Tidy' checks.c 's/"old"/"new"/')
 grown=$(change 'Count more' state.c 's/long used/long limit, used/; s/"open"/"closed"/')
-# The last one does so too, and by itself leaves the program as it is.
+# The last one does so too. It is in an inlined function, and by itself leaves the program as it is.
 change 'Add another strict mode' modes.c 's/"open"/is_strict ? "closed" : "open"/' > /dev/null
 inlined=$(change 'Be stricter' modes.c 's/mode(0)/mode(1)/')
 change 'Fix CVE-2099-0002' checks.c '/named/s/open/closed/' > /dev/null
@@ -58,7 +61,7 @@ mkdir $ADVISORIES/CVE
 printf 'CVE-2099-%s\n\t- cserver 1.1-1\n\tNOTE: %s\n\tNOTE: Fixed by: %s (v1.1)\n' \
   0001 "Introduced with: $unrelated" "$tracked" 0004 https://example.org/news "$grown" 0005 https://example.org/news "$inlined" 0006 https://example.org/news "$tracked" > $ADVISORIES/CVE/list
 # A link that can't be followed may be the other half of a fix.
-EDIT=".references = [{type: \"FIX\", url: \"${tracked/upstream/missing}\"}]" advisory CVE-2099-0006 Debian:12 cserver 0 1.1-1
+EDIT=".references = ([\"$tracked\", \"${tracked/upstream/missing}\"] | map({type: \"FIX\", url: .}))" advisory CVE-2099-0006 Debian:12 cserver 0 1.1-1
 exits 3 suture fix cserver --yes --probation 1s --json
 states patched patched open open patched open
 json '[.updates[].fates[].why // empty] | (.[0] | contains("names its fix")) and (.[1] | contains("state"))'
