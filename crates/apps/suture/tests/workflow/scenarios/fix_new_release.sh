@@ -24,7 +24,7 @@ echo 'const char *helper(int is_strict) { return "open"; }' | commit helper.c
 { echo 'struct state { long used; } state;' && function_of grown 'state.used++ < 0 ? "" : "open"'; } | commit state.c
 {
   echo 'static const char *mode(int is_strict) { return "open"; }' && function_of unused 0
-  echo 'static const char *chosen(void) { return mode(0); }' && function_of inlined 'chosen()'
+  printf 'static const char *chosen(void) { return mode(0); }\n\n\n' && function_of inlined 'chosen()'
 } | commit modes.c
 git -C upstream tag v1.0
 UPSTREAM=upstream c_package 1.0-1 vulnerable 'First release.'
