@@ -119,7 +119,7 @@ impl Repositories {
         Ok(all)
     }
 
-    /// The commits of these links that are in the history of the `fixed` release, and those that only other releases have.
+    /// The commits of these links that are in the history of the `fixed` release, in its order, and those that only other releases have.
     /// Anybody can make a commit that has an address in a project's repository, so all others are left out.
     /// So is a link that can't be followed, unless no other can.
     pub(super) fn resolve(&mut self, links: &[FixLink], fixed: &str) -> Result<[Vec<Commit>; 2], PortError> {
@@ -139,6 +139,10 @@ impl Repositories {
         if let Some(failure) = failure.filter(|_| inside.is_empty() && outside.is_empty()) {
             return Err(failure);
         }
+        inside.sort_by_key(|commit| {
+            let history = self.histories.get(&(commit.repository.clone(), fixed.to_owned()));
+            history.into_iter().flatten().position(|(hash, _)| *hash == commit.hash).unwrap_or(usize::MAX)
+        });
         for commits in [&mut inside, &mut outside] {
             commits.retain(|commit| seen.insert(commit.hash.clone()));
         }
@@ -151,6 +155,13 @@ impl Repositories {
         let is_inside = fixed.ends_with(&commit.hash[..12])
             || self.history(&commit.repository, commit, fixed)?.iter().any(|(hash, _)| *hash == commit.hash);
         Ok((is_inside || self.is_released(commit)?).then_some(is_inside))
+    }
+
+    /// Whether a link is known to lead to a commit that a release has.
+    pub(super) fn is_in(&mut self, link: &FixLink, release: &str) -> bool {
+        let FixLink::Commit(commit) = link else { return false };
+        let history = self.history(&commit.repository, commit, release);
+        history.is_ok_and(|all| all.iter().any(|(hash, _)| *hash == commit.hash))
     }
 
     /// The commits before the `fixed` release whose messages have one of these ids.

@@ -129,7 +129,13 @@ impl<'a> Port<'a> {
                 Err(_) if matches!(outcome, Err(BuildError::Port(PortError::Misplaced { .. }))) => {}
                 Err(error) => outcome = outcome.or(Err(error)),
                 Ok(()) => {
-                    self.tests.extend(tests);
+                    for mut test in tests {
+                        // A commit may add a test that shows the fault, which a later one reverses.
+                        if let Some(at) = self.tests.iter().position(|known| known.path == test.path) {
+                            [test.sides[0], _] = self.tests.remove(at).sides;
+                        }
+                        self.tests.push(test);
+                    }
                     self.repository = Some(commit.repository.clone());
                     outcome = Ok(());
                 }

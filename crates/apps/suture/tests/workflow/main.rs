@@ -56,6 +56,7 @@ scenarios! {
     fix_go_unconfirmed
     fix_jar_by_words
     fix_jar_later_tests
+    fix_jar_links
     fix_jar_not_loaded
     fix_jar_of_archive
     fix_jar_one_by_one

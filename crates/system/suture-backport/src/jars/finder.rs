@@ -188,6 +188,8 @@ impl Finder {
         sources: &mut Sources,
     ) -> Result<Option<Result<Backport, BuildError>>, BuildError> {
         let mut links = location.commits.clone();
+        // Advisories also link to the commits that brought the fault.
+        links.retain(|link| !self.git.is_in(link, sources.running.version()));
         let is_lost = self.git.resolve(&links, release).map_or(true, |found| found.iter().all(Vec::is_empty));
         let repository = is_lost.then(|| sources.repository()).transpose()?.flatten();
         let naming: Vec<_> =

@@ -77,7 +77,8 @@ impl Coordinates {
         self.0[..2].join(":")
     }
 
-    pub(super) fn version(&self) -> &str {
+    /// Its version.
+    pub fn version(&self) -> &str {
         &self.0[2]
     }
 
