@@ -14,6 +14,7 @@ bench-figures: setup ## the figures that the documents quote (about forty minute
 	  $$bench calls; \
 	  $$bench go; \
 	  $$bench jvm --directory $(CACHE)/jvm-fixes; \
+	  $$bench jvm-loading --directory $(CACHE)/jvm-fixes; \
 	  $$bench statements; \
 	  $$bench pauses; \
 	  $$bench cycles --count 200; \

@@ -2,6 +2,7 @@
 
 mod costs;
 mod fixes;
+mod loading;
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -15,6 +16,7 @@ use crate::Failure;
 use crate::outcomes::{ended, old_state};
 pub(crate) use costs::measure as costs;
 pub(crate) use fixes::measure as fixes;
+pub(crate) use loading::measure as loading;
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/jvm-fixes");
 
@@ -38,6 +40,12 @@ fn list() -> Result<Vec<Fix>, Failure> {
         fix: Vec<Fix>,
     }
     Ok(toml::from_str::<List>(&fs::read_to_string(Path::new(SOURCES).join("fixes.toml"))?)?.fix)
+}
+
+/// The directory with a jar from Maven and those that it needs.
+fn libraries(coordinates: &str) -> Result<String, Failure> {
+    let mut command = Command::new(Path::new(SOURCES).join("../../scripts/foreign"));
+    Ok(ended(command.args(["maven", coordinates]).output()?, &[0])?.trim().to_owned())
 }
 
 /// The name of a class that a delta changes, with its old and its new file.
@@ -115,9 +123,7 @@ impl<'a> Trial<'a> {
 
     /// The class path with the old release, or with the new one.
     fn class_path(&self, side: usize) -> Result<String, Failure> {
-        let mut command = Command::new(Path::new(SOURCES).join("../../scripts/foreign"));
-        command.args(["maven", &format!("{}:{}", self.fix.artifact, self.fix.versions[side])]);
-        Ok(format!(".:{}/*", ended(command.output()?, &[0])?.trim()))
+        Ok(format!(".:{}/*", libraries(&format!("{}:{}", self.fix.artifact, self.fix.versions[side]))?))
     }
 
     fn compile(&self, probe: &str) -> Result<(), Failure> {

@@ -125,6 +125,12 @@ enum What {
         #[arg(long)]
         directory: PathBuf,
     },
+    /// How much longer a JVM takes to load classes while a patch waits for one
+    JvmLoading {
+        /// Where deltas and logs stay
+        #[arg(long)]
+        directory: PathBuf,
+    },
     /// Apply and revert again and again on a loaded target, and see that nothing is lost
     Cycles {
         /// How often
@@ -159,6 +165,7 @@ fn main() -> ExitCode {
         What::GoFixes { directory, names } => go_fixes::measure(suture, directory, names),
         What::JvmFixes { directory, whole, names } => jvm::fixes(suture, directory, *whole, names),
         What::Jvm { directory } => jvm::costs(suture, directory),
+        What::JvmLoading { directory } => jvm::loading(suture, directory),
         What::Cycles { count, mode } => cycles::measure(suture, *count, mode.as_deref()),
     };
     match measured {

@@ -53,7 +53,7 @@ fn rounds(jvms: &mut [Running], count: usize) -> Result<Vec<Vec<u64>>, Failure> 
 }
 
 /// The median and the range of shares in thousandths.
-fn spread(mut shares: Vec<u64>) -> String {
+pub(super) fn spread(mut shares: Vec<u64>) -> String {
     shares.sort_unstable();
     let [low, middle, high] = [0, shares.len() / 2, shares.len() - 1].map(|at| shares[at] as f64 / 10.0);
     format!("{middle:.1} % ({low:.0} to {high:.0})")
