@@ -58,7 +58,20 @@ pub(crate) const FIX: Parts = &[
     ),
 ];
 pub(crate) const CACHE: Parts = &[(
-    Part::Directory(Sources::CACHE, &["advisories", "packages", "records", "refusals", "review", "roots"]),
+    Part::Directory(
+        Sources::CACHE,
+        &[
+            "advisories",
+            "images",
+            "indexes",
+            "packages",
+            "records",
+            "refusals",
+            "review",
+            "roots",
+            "versions",
+        ],
+    ),
     "builds and downloads, about 1 GB for each package",
 )];
 pub(crate) const PROGRAM: Parts = &[(Part::Program, "the copy of this program that the services run")];

@@ -125,13 +125,20 @@ impl Feeds {
         if files::may_exist(&catalog.file) {
             self.read_catalog(&catalog.file, progress);
         }
+        // A machine without a network could not get its copies back.
+        if has_answered && self.is_online() {
+            suture_builder::cache::prune(&cache.join("advisories"), suture_builder::cache::UNUSED_MAX);
+        }
+    }
+
+    fn is_online(&self) -> bool {
+        self.by_ecosystem.values().all(|feed| feed.download_failure.is_none())
     }
 
     /// The copies of the list of Debian's tracker. It is large, so it is fetched only when an update may need it.
     pub(super) fn tracker_lists(&self, data: Data, progress: &dyn Progress) -> Vec<PathBuf> {
         let (download, local) = &self.tracker;
-        let is_online = self.by_ecosystem.values().all(|feed| feed.download_failure.is_none());
-        let refreshed = download.as_ref().filter(|_| data == Data::Refreshed && is_online);
+        let refreshed = download.as_ref().filter(|_| data == Data::Refreshed && self.is_online());
         if let Some(Err(why)) = refreshed.map(|download| download.refresh(progress)) {
             progress.detail(&format!("the list of Debian's tracker can't be downloaded: {why}"));
         }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use suture_builder::cache;
 use suture_trust::Digest;
 
 use crate::machine::write;
@@ -46,7 +47,7 @@ impl IndexFile {
         let name = Digest::of(archive.as_os_str().as_encoded_bytes()).to_string();
         let state = (found.dev(), found.ino(), found.len(), found.ctime(), found.ctime_nsec());
         (is_settled && cache.is_absolute()).then(|| Self {
-            path: cache.join(format!("advisories/{name:.12}.index")),
+            path: cache.join(format!("indexes/{name:.12}")),
             stamp: format!("{} with releases {state:?}", env!("CARGO_PKG_VERSION")),
         })
     }
@@ -60,6 +61,7 @@ impl IndexFile {
 
     /// After a failure, the next scan reads the whole archive again.
     pub(super) fn write(&self, index: &Index) {
+        cache::prune(suture_os::files::directory_of(&self.path), cache::UNUSED_MAX);
         if let Ok(json) = serde_json::to_string(index) {
             let _ = write(&self.path, 0o644, format!("{}\n{json}", self.digest(&json)));
         }

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use jiff::Timestamp;
@@ -93,6 +93,15 @@ fn with_file(service: &Service, name: &str, content: impl AsRef<[u8]>) -> Answer
     fs::write(folder.path().join("other.json"), advisory("example.org/other").to_string()).unwrap();
     fs::write(folder.path().join(name), content).unwrap();
     in_folder(service, folder.path())
+}
+
+fn unused_file_beside(file: &Path) -> PathBuf {
+    let (unused, long_ago) = (file.with_file_name("unused"), SystemTime::now() - 100 * DAY);
+    File::create(&unused)
+        .unwrap()
+        .set_times(fs::FileTimes::new().set_modified(long_ago).set_accessed(long_ago))
+        .unwrap();
+    unused
 }
 
 fn age(file: &Path, by: Duration) {
@@ -196,7 +205,7 @@ fn an_index_changes_no_result_and_counts_only_while_it_and_its_archive_are_uncha
     let scan = || Scanner::default().scan(&[&service()], &sources, Data::Cached, &Silent).scan;
     let [one, other] = [MODULE, "example.org/others"].map(advisory);
     fs::write(&file, zip(&[other.clone(), one.clone()])).unwrap();
-    let (whole, directory) = (scan(), cache.path().join("advisories"));
+    let (whole, directory) = (scan(), cache.path().join("indexes"));
     // An archive gets its index when its timestamp has settled.
     let settled = Timestamp::now() + Duration::from_mins(1);
     while !directory.exists() {
@@ -207,7 +216,9 @@ fn an_index_changes_no_result_and_counts_only_while_it_and_its_archive_are_uncha
     let index = directory.read_dir().unwrap().next().unwrap().unwrap().path();
     let text = fs::read_to_string(&index).unwrap();
     fs::write(&index, text.replace("[2]", "[1]")).unwrap();
+    let of_other_archive = unused_file_beside(&index);
     assert_eq!((scan(), fs::read_to_string(&index).unwrap()), (whole, text));
+    assert!(!of_other_archive.exists());
     fs::write(&file, zip(&[one, other])).unwrap();
     assert_eq!(answer(&service(), &sources), Answer::Open);
 }
@@ -279,15 +290,16 @@ fn a_mirror_is_cached_refreshed_and_told_nothing() {
     let sources =
         Sources { advisories: AdvisoryOrigin::Mirror(url), cache: cache.path().into(), ..Sources::default() };
     assert_eq!(answer(&service(), &sources), Answer::Clean);
-    for (days, wanted) in [
-        (0, Answer::Clean),
-        (8, Answer::Clean),
-        (1, Answer::Clean),
-        (8, Answer::Unchecked),
-        (1, Answer::Open),
+    for (days, wanted, has_answered) in [
+        (0, Answer::Clean, false),
+        (8, Answer::Clean, true),
+        (1, Answer::Clean, false),
+        (8, Answer::Unchecked, false),
+        (1, Answer::Open, true),
     ] {
         age(&copy, days * DAY);
-        assert_eq!(answer(&service(), &sources), wanted);
+        let of_other_mirror = unused_file_beside(&copy);
+        assert_eq!((answer(&service(), &sources), !of_other_mirror.exists()), (wanted, has_answered));
     }
     let requests = server.join().unwrap();
     let paths = requests.each_ref().map(|request| request.split(' ').nth(1).unwrap());

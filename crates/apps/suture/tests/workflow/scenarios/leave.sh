@@ -82,7 +82,7 @@ prints 'the old build disagrees with its consensus group'
 echo '# Mine.' | tee -a /etc/suture/agent.toml /var/lib/suture/trust/policy/9-mine.cedar /etc/suture/scan.toml $state/notes
 sed -i 's/^UMask=.*/UMask=0077/' $unit
 echo /etc/suture/agent.toml > /var/lib/dpkg/info/suture.conffiles
-mkdir -p elsewhere /var/cache/suture/{drafts,packages/mounted,review}
+mkdir -p elsewhere /var/cache/suture/{drafts,images,indexes,packages/mounted,review,versions}
 touch elsewhere/precious
 ln -s "$WORK/elsewhere" /var/cache/suture/roots
 ln -s "$WORK/elsewhere" /var/cache/suture/review/link
@@ -101,7 +101,7 @@ json '.server.state == "retired"'
 ls elsewhere/precious /etc/suture/scan.toml $state/notes $unit /usr/local/bin/suture /var/cache/suture/{drafts,roots}
 grep Mine /etc/suture/agent.toml.saved /var/lib/suture/trust.saved/policy/9-mine.cedar
 cmp /etc/suture/agent.toml "$released/../../deploy/agent.toml"
-[ ! -e $state/fleet ] && [ ! -e /var/cache/suture/review ] && [ ! -L /etc/suture/trust ] || fail 'files are left'
+[ ! -e $state/fleet ] && [ "$(cd /var/cache/suture && echo *)" = 'drafts packages roots' ] && [ ! -L /etc/suture/trust ] || fail 'files are left'
 SUTURE_AUDIT_DIR=$state/channel/audit exits 0 suture audit show
 prints node.leave
 

@@ -22,7 +22,7 @@ use crate::sandbox::files;
 use crate::tree;
 
 /// The directory of the cache with downloaded packages.
-const KEPT: &str = "packages";
+pub(super) const KEPT: &str = "packages";
 
 const OWN_ENDING: &str = if cfg!(target_arch = "aarch64") { "arm64.deb" } else { "amd64.deb" };
 

@@ -33,7 +33,7 @@ pub(super) struct Kept<'p> {
 
 impl<'p> Kept<'p> {
     pub(super) fn of(package: &'p Package, cache: &Path) -> Self {
-        let record = cache.join("records").join(file_name(package));
+        let record = cache.join(super::apt::KEPT).join(file_name(package));
         Self { package, snapshots: record.with_extension("snapshots"), record }
     }
 
