@@ -12,7 +12,7 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     # Debian 12, on which the packages are tested, with the `rust-version` of Cargo.toml.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 180
     permissions:
       contents: read

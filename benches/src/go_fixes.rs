@@ -165,8 +165,7 @@ impl Trial<'_> {
 
     /// A build that runs, and its answer.
     fn start(&self, build: &str) -> Result<(Running, String), Failure> {
-        let prepare =
-            self.program.prepare.as_ref().map(|words| format!("./{build} {words}")).unwrap_or_default();
+        let prepare = self.program.prepare.as_ref().map_or_default(|words| format!("./{build} {words}"));
         let mut command =
             self.shell(&format!("rm -rf data\n{prepare}\nexec ./{build} {}", self.program.arguments));
         let log = File::create(self.work.join(format!("{build}.log")))?;

@@ -119,7 +119,7 @@ impl Trial<'_> {
         fs::copy(Path::new(SOURCES).join("daemon.rs"), source.join("src/main.rs"))?;
         fs::copy(Path::new(SOURCES).join(format!("services/{name}.rs")), source.join("src/service.rs"))?;
         fs::write(source.join("suture.toml"), "[critical]\nnone = \"it takes part in no consensus\"\n")?;
-        let options = options.as_ref().map(|options| format!(", {options}")).unwrap_or_default();
+        let options = options.as_ref().map_or_default(|options| format!(", {options}"));
         let package = "[workspace]\n[package]\nname = \"daemon\"\nversion = \"1.0.0\"\nedition = \"2024\"\n[dependencies]";
         let series = versions[0].rsplit_once('.').map_or("*", |(series, _)| series);
         let manifest =

@@ -118,8 +118,7 @@ impl Stage {
 
     /// Adds what the agent and the server have to say.
     fn failure(&self, what: &str) -> Failure {
-        let status =
-            self.command(&["agent", "status"]).output().map(|output| output.stdout).unwrap_or_default();
+        let status = self.command(&["agent", "status"]).output().map_or_default(|output| output.stdout);
         let logs = ["agent.log", "redis.log"].map(|name| last_words(&self.out.join(name))).concat();
         format!("{what}{logs}\n{}", String::from_utf8_lossy(&status)).into()
     }

@@ -125,7 +125,7 @@ pub fn delta_read(file: &[u8]) {
         }
         Err(error) => {
             check_sentence(&error.to_string());
-            assert!(!error.help().is_empty());
+            assert_ne!(error.help(), "");
         }
     }
 }
@@ -191,7 +191,7 @@ pub fn bundle_read(file: &[u8]) {
     let bundle = match Bundle::read(file) {
         Ok(bundle) => bundle,
         Err(error) => {
-            assert!(!error.help().is_empty());
+            assert_ne!(error.help(), "");
             return check_sentence(&error.to_string());
         }
     };
@@ -203,7 +203,7 @@ pub fn bundle_read(file: &[u8]) {
             dossier_read(contents.dossier.as_bytes());
         }
         Err(error) => {
-            assert!(!error.help().is_empty());
+            assert_ne!(error.help(), "");
             check_sentence(&error.to_string());
         }
     }
@@ -235,7 +235,7 @@ pub fn dossier_read(text: &[u8]) {
     let dossier = match Dossier::parse(&String::from_utf8_lossy(text)) {
         Ok(dossier) => dossier,
         Err(error) => {
-            assert!(!error.help().is_empty());
+            assert_ne!(error.help(), "");
             return check_sentence(&error.to_string());
         }
     };

@@ -26,7 +26,7 @@ pub fn home_read(memory: &[u8]) {
         let image = match decode(memory, base) {
             Ok(image) => image,
             Err(error) => {
-                assert!(!error.to_string().is_empty());
+                assert_ne!(error.to_string(), "");
                 continue;
             }
         };

@@ -176,7 +176,7 @@ impl Agent {
 
     async fn sample(&self) {
         let (mut seconds, mut chance) = (tokio::time::interval(SECOND), chance());
-        for sequence in 1.. {
+        for sequence in 1..=u64::MAX {
             let taken = seconds.tick().await.into_std();
             let mut state = self.state();
             let is_patched = state.patches.iter().any(|patch| patch.observed == Observed::On);

@@ -158,7 +158,7 @@ impl Host {
 
     async fn report(&self, every: Duration) {
         let (mut known, mut json, mut leader) = (DesiredState::default(), None, None);
-        for sequence in 1_u64.. {
+        for sequence in 1..=u64::MAX {
             let began = Instant::now();
             if let Some(desired) = self.desired.lock().unwrap_or_else(PoisonError::into_inner).take() {
                 (known, json) = (desired, None);
@@ -206,7 +206,7 @@ fn instance(service: &Service, assignments: &[Assignment], has_list: bool) -> No
     let is_on = |assignment: &Assignment| assignment.order.is_some_and(|order| order.desired == Desired::On);
     let patches = assignments.iter().map(|assignment| PatchReport {
         rollout: assignment.rollout.clone(),
-        generation: assignment.order.map(|order| order.generation).unwrap_or_default(),
+        generation: assignment.order.map_or_default(|order| order.generation),
         observed: if is_on(assignment) { Observed::On } else { Observed::Removed },
         ready: true,
         processes: 1,

@@ -147,7 +147,7 @@ impl<'a> Server<'a> {
     /// The first replica, and then the processes of PostgreSQL.
     pub(super) fn pids(&self) -> Vec<u32> {
         let others = "select pid from pg_stat_activity where pid <> pg_backend_pid()";
-        let others = self.cluster.as_ref().map(|cluster| cluster.sql(others)).unwrap_or_default();
+        let others = self.cluster.as_ref().map_or_default(|cluster| cluster.sql(others));
         self.replicas[0]
             .iter()
             .map(|running| running.child.id())

@@ -73,11 +73,8 @@ fn try_live(trial: &Trial<'_>) -> Result<String, Failure> {
             return Err(format!("wrong in silence after {verb}: `{answer}` in place of `{expected}`").into());
         }
     }
-    let option = choices
-        .first()
-        .and_then(|own| own.split('=').next())
-        .map(|own| format!(" with `{own}`"))
-        .unwrap_or_default();
+    let option =
+        choices.first().and_then(|own| own.split('=').next()).map_or_default(|own| format!(" with `{own}`"));
     let cure = if before == after { "" } else { "; the probe shows the cure" };
     Ok(format!("live{option}{cure}{state}"))
 }

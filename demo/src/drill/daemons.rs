@@ -221,7 +221,7 @@ fn run_on<G: Group>(suture: &Path, builds: &Path, out: &Path, chosen: &[String])
 /// Takes each patch from its builds to a rehearsed and approved bundle. Returns the files by role.
 fn release<G: Group>(site: &Site, old: &Path, with_bad: bool) -> Result<toml::Table, Failure> {
     bundles::trust(site, |_| true)?;
-    let rules = G::RULES.map(|[files, _]| format!("[critical]\nfiles = ['{files}']\n")).unwrap_or_default();
+    let rules = G::RULES.map_or_default(|[files, _]| format!("[critical]\nfiles = ['{files}']\n"));
     site.write("suture.toml", &format!("{rules}[critical.protocol]\nfiles = ['{}']\n", G::PROTOCOL))?;
     fs::create_dir(site.path("rehearsal"))?;
     fs::copy(old.with_extension(G::RUNS), site.path("rehearsal").join(G::PROGRAM))?;

@@ -80,10 +80,10 @@ impl Patch {
     pub(super) fn bundle(&self, site: &Site) -> Result<(), Failure> {
         let Self { name, title, cvss, build, .. } = self;
         site.write("suture.toml", "[critical]\nnone = 'the caches know nothing of each other'\n")?;
-        let base = self.base.map(|base| format!(" --base {base}.delta")).unwrap_or_default();
+        let base = self.base.map_or_default(|base| format!(" --base {base}.delta"));
         let [old, new] = ["redis-server.old", build].map(|file| site.builds.join(file).display().to_string());
         site.run_with(&format!("diff -o {name}.delta{base}"), &["--old", &old, "--new", &new])?;
-        let id = self.id.map(|id| format!(" --id {id}")).unwrap_or_default();
+        let id = self.id.map_or_default(|id| format!(" --id {id}"));
         let case = format!(
             "case new {name} --program redis-server --cvss-v3 {cvss} --answer exposed=yes --by cora{id}"
         );
@@ -127,8 +127,7 @@ impl Patch {
         fs::copy(site.builds.join("redis-server.old"), site.path("rehearsal/redis-server"))?;
         site.write("rehearsal/requests.txt", &REQUESTS.repeat(REQUESTS_REPEATED))?;
         site.write("rehearsal/rehearsal.toml", &settings.to_string())?;
-        let (name, base) =
-            (self.name, self.base.map(|base| format!(" --base {base}.bundle")).unwrap_or_default());
+        let (name, base) = (self.name, self.base.map_or_default(|base| format!(" --base {base}.bundle")));
         let answer = site
             .json(&format!("rehearse {name}.bundle --settings rehearsal/rehearsal.toml --key bot{base}"))?;
         let checks = answer["checks"].as_array().ok_or("the rehearsal has no checks")?.len();

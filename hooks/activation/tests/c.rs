@@ -9,10 +9,12 @@ use suture_activation::{
     RULES_BYTES_MAX, SIGNAL_BYTES_MAX,
 };
 
-/// Cargo puts the library beside the test, with a hash in its name. The newest is from today's source.
+/// Cargo puts each build of this package in `PACKAGE/HASH/out`. The newest library is from today's source.
 fn library() -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    let files = fs::read_dir(test.parent().unwrap()).unwrap().map(|entry| entry.unwrap().path());
+    let builds = fs::read_dir(test.ancestors().nth(3).unwrap()).unwrap();
+    let outputs = builds.flat_map(|build| fs::read_dir(build.unwrap().path().join("out")));
+    let files = outputs.flatten().map(|entry| entry.unwrap().path());
     let is_library = |path: &PathBuf| {
         path.extension() == Some("a".as_ref())
             && path.file_name().unwrap().to_string_lossy().starts_with("libsuture_activation_c")

@@ -95,7 +95,7 @@ impl Requests {
 
     /// Returns those that were asked since the last call.
     pub(crate) fn hear(&mut self, now: Duration) -> Vec<i32> {
-        let pids = self.signals.as_mut().map(StopSignals::receivers).unwrap_or_default();
+        let pids = self.signals.as_mut().map_or_default(StopSignals::receivers);
         self.asked.extend(pids.iter().map(|pid| (*pid, now)));
         pids
     }

@@ -396,7 +396,7 @@ impl Keeper {
             bundle: order.bundle.clone(),
             ids: deltas.unwrap_or_default().iter().map(|delta| delta.part.id.clone()).collect(),
             goal: order.goal,
-            beside: self.agent.bundle(&order.bundle).map(Bundle::independent).unwrap_or_default(),
+            beside: self.agent.bundle(&order.bundle).map_or_default(Bundle::independent),
             pids: order.pids.clone(),
             trust: Trust::of(&self.settings),
             point: self.fleet.as_ref().and_then(|fleet| fleet.point(&order.bundle)).map(Box::new),

@@ -288,7 +288,7 @@ impl Retry {
         self.0 = self.0.saturating_add(1);
         let mut chance = [u8::MAX];
         // Without randomness, the longest delay is used.
-        let _ = getrandom::getrandom(&mut chance);
+        let _ = getrandom::fill(&mut chance);
         reconnect_delay(self.0, chance[0])
     }
 }

@@ -79,8 +79,7 @@ impl Recognised {
     }
 
     pub(crate) fn rule(&self) -> InstanceRule {
-        let (groups, signals) =
-            daemons::parsed(&self.tables).map(|own| (own.groups, own.signals)).unwrap_or_default();
+        let (groups, signals) = daemons::parsed(&self.tables).map_or_default(|own| (own.groups, own.signals));
         InstanceRule { groups, signals, consensus: self.consensus, ..InstanceRule::default() }
     }
 }

@@ -37,9 +37,7 @@ impl RuleBook {
         let path = state.fleet().join("rules.json");
         let stored = std::fs::read(&path).ok().and_then(|json| serde_json::from_slice::<Stored>(&json).ok());
         let mut book = Self { path, fleet: fleet.to_owned(), ..Self::default() };
-        book.set(
-            stored.filter(|stored| stored.fleet == fleet).map(|stored| stored.rules).unwrap_or_default(),
-        );
+        book.set(stored.filter(|stored| stored.fleet == fleet).map_or_default(|stored| stored.rules));
         book
     }
 

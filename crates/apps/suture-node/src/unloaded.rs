@@ -62,7 +62,7 @@ pub(crate) fn paced(mut look: impl FnMut() -> bool) {
 }
 
 fn cpu_time() -> Duration {
-    nix::time::clock_gettime(nix::time::ClockId::CLOCK_THREAD_CPUTIME_ID).map(Into::into).unwrap_or_default()
+    nix::time::clock_gettime(nix::time::ClockId::CLOCK_THREAD_CPUTIME_ID).map_or_default(Into::into)
 }
 
 fn look(watched: &[Unloaded]) -> Option<String> {

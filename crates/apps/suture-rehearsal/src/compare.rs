@@ -71,7 +71,7 @@ mod tests {
             let checks = checks(&Compare::default(), &copy(control), &copy(patched));
             checks.into_iter().filter(|check| !check.passed).map(|check| check.name).collect()
         };
-        assert!(failed((10, 1), (100, 5)).is_empty());
+        assert_eq!(failed((10, 1), (100, 5)), [] as [String; 0]);
         assert_eq!(failed((1000, 100), (1501, 125)), ["time"]);
         assert_eq!(failed((1000, 100), (1500, 126)), ["memory"]);
     }

@@ -92,7 +92,7 @@ impl Notifier {
     pub fn id(&self) -> String {
         let (channel, Settings { events, rollouts, .. }) = (self.settings.channel(), &self.settings);
         let identity = serde_json::json!([channel.destination(), events, rollouts]);
-        format!("{}-{:.16x}", channel.host(), Sha256::digest(identity.to_string()))
+        format!("{}-{:.16}", channel.host(), hex::encode(Sha256::digest(identity.to_string())))
     }
 
     /// Whether the receiver has asked for this line.

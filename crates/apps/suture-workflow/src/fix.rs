@@ -357,7 +357,7 @@ impl Request<'_> {
         let records = Records::of_machine(&update, self.sources, &jvms);
         let (fates, refused_before, missing_tools, is_retried) = Default::default();
         let kept = keeper.record_of(&update);
-        let (tests, ports) = kept.map(|kept| (kept.tests.clone(), kept.ports.clone())).unwrap_or_default();
+        let (tests, ports) = kept.map_or_default(|kept| (kept.tests.clone(), kept.ports.clone()));
         let mut finding = Finding {
             recipes: crate::recipes::used(&update, self.sources),
             tests,

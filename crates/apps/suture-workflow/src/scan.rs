@@ -107,8 +107,7 @@ impl Scanner {
     pub(crate) fn read_from(&mut self, running: &[&Running]) {
         self.programs.clear();
         for Running { service, pids, .. } in running {
-            let known =
-                self.programs.entry(service.files.first().map(|file| file.build.clone()).unwrap_or_default());
+            let known = self.programs.entry(service.files.first().map_or_default(|file| file.build.clone()));
             known.or_default().extend(pids.iter().map(|pid| PathBuf::from(format!("/proc/{pid}/exe"))));
         }
     }

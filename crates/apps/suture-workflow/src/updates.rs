@@ -113,7 +113,7 @@ impl Maker<'_> {
         match self.pack(update, &[])? {
             (Packed::Written(files), bytes) => self.judge(update.clone(), fates.clone(), files, bytes),
             (Packed::Rejected(mut changes), _) => {
-                Err(Failure::usage(changes.pop().map(|(_, why)| why).unwrap_or_default()))
+                Err(Failure::usage(changes.pop().map_or_default(|(_, why)| why)))
             }
             (Packed::Needs(component, to), _) => {
                 Err(Failure::usage(format!("the update also needs {} {to}", component.name)))

@@ -284,7 +284,7 @@ impl Agent {
     ) {
         // A service that is stopped fails its checks with any code.
         let runs = self.processes.values().any(|known| known.on_since.contains_key(&digest));
-        let blame = Some(self.blame(&digest)).filter(|_| runs).unwrap_or(Blame::Nothing);
+        let blame = if runs { self.blame(&digest) } else { Blame::Nothing };
         let trial = self.trials.get_mut(&digest);
         if let Some((why, is_new)) = trial.and_then(|trial| trial.answer(check, answer, blame, now)) {
             self.take_harm(Harm { digest, why, is_new }, effects);

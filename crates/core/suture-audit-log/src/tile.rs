@@ -125,7 +125,7 @@ impl TileRange {
         let mut row: Vec<Hash> =
             hashes.get(self.first..self.first + self.count)?.iter().map(|hash| Hash(*hash)).collect();
         while row.len() > 1 {
-            row = row.chunks_exact(2).map(|pair| Hash::of_children(&pair[0], &pair[1])).collect();
+            row = row.as_chunks::<2>().0.iter().map(|pair| Hash::of_children(&pair[0], &pair[1])).collect();
         }
         row.first().copied()
     }
@@ -224,7 +224,7 @@ mod tests {
         let crossing =
             ["tile/entries/000", "tile/entries/001.p/1", "tile/0/000", "tile/0/001.p/1", "tile/1/000.p/1"];
         assert_eq!(paths(255, 257), crossing);
-        assert!(paths(9, 9).is_empty());
+        assert_eq!(paths(9, 9), [] as [String; 0]);
     }
 
     #[test]

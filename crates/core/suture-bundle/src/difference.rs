@@ -163,8 +163,7 @@ type PartKey = (PartKind, String, usize);
 
 /// Functions and objects that differ between two deltas for one build.
 pub fn parts(one: Option<&Delta>, other: Option<&Delta>) -> Vec<PartDifference> {
-    let (one, other) =
-        (one.map(fingerprints).unwrap_or_default(), other.map(fingerprints).unwrap_or_default());
+    let (one, other) = (one.map_or_default(fingerprints), other.map_or_default(fingerprints));
     let keys: BTreeSet<_> = one.keys().chain(other.keys()).collect();
     let differs = keys.into_iter().filter(|key| one.get(key) != other.get(key));
     let part = |key: &PartKey| {

@@ -241,11 +241,11 @@ fn functions(delta: &Delta) -> Vec<FunctionFact> {
         name: site.name.clone(),
         symbol: site.symbol.clone(),
         address: site.address,
-        file: reported.map(|reported| reported.file.clone()).unwrap_or_default(),
+        file: reported.map_or_default(|reported| reported.file.clone()),
         line: reported.map_or(0, |reported| reported.line),
         old_size: reported.map_or(0, |reported| reported.old_size),
         new_size: delta.symbols.get(site.code as usize).map_or(0, |code| code.size),
-        why: reported.map(|reported| reported.why.clone()).unwrap_or_default(),
+        why: reported.map_or_default(|reported| reported.why.clone()),
     });
     functions.collect()
 }

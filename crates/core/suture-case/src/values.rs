@@ -66,7 +66,7 @@ impl Moment {
 
     /// The day in UTC.
     pub fn day(self) -> Day {
-        Day(self.0.to_zoned(jiff::tz::TimeZone::UTC).date())
+        Day(self.0.to_zoned_datetime(jiff::tz::TimeZone::UTC).date())
     }
 }
 
@@ -80,7 +80,8 @@ impl Day {
     /// Seconds since 1970 at which the day is over, in UTC.
     pub fn end_unix_s(self) -> i64 {
         let next = self.0.saturating_add(jiff::Span::new().days(1));
-        next.to_zoned(jiff::tz::TimeZone::UTC).map_or(i64::MAX, |begin| begin.timestamp().as_second())
+        next.to_zoned_datetime(jiff::tz::TimeZone::UTC)
+            .map_or(i64::MAX, |begin| begin.timestamp().as_second())
     }
 }
 

@@ -69,7 +69,7 @@ fn new_calls(delta: &Delta) -> Vec<Member> {
     for (old, new) in hosts.chain(classes.added.iter().map(|class| (None, class.content))) {
         for method in read(new).iter().flat_map(|class| &class.methods) {
             let before = old.as_ref().and_then(|old| old.method(&method.name, &method.descriptor));
-            all.extend(&calls(method) - &before.map(calls).unwrap_or_default());
+            all.extend(&calls(method) - &before.map_or_default(calls));
         }
     }
     all

@@ -32,7 +32,7 @@ impl<'o> Findings<'o> {
         message: &str,
         help: &str,
     ) {
-        let file = class.map(names::file).unwrap_or_default();
+        let file = class.map_or_default(names::file);
         let refusal = Refusal {
             code,
             symbol: symbol.to_owned(),

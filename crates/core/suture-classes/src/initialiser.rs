@@ -116,11 +116,8 @@ fn set_field(statement: &Code) -> Option<&Member> {
 }
 
 fn of(class: &Class) -> Vec<Code> {
-    let mut all = class
-        .method(INITIALISER, "()V")
-        .and_then(|own| own.code.as_ref())
-        .map(statements)
-        .unwrap_or_default();
+    let mut all =
+        class.method(INITIALISER, "()V").and_then(|own| own.code.as_ref()).map_or_default(statements);
     // Compilers differ in whether they cast an array literal to its own type.
     for statement in all.iter_mut().filter(|statement| statement.frames.is_empty()) {
         if let [

@@ -40,7 +40,7 @@ pub(crate) fn method(owner: &str, own: &Method) -> String {
 
 /// The path of a class's source, such as `a/b/Gate.java`.
 pub(crate) fn file(of: &Class) -> String {
-    of.source.as_ref().map(|source| shown(&format!("{}{source}", package(&of.name)))).unwrap_or_default()
+    of.source.as_ref().map_or_default(|source| shown(&format!("{}{source}", package(&of.name))))
 }
 
 /// Whether a class is an array, a part of the runtime, or a compiled JSP.

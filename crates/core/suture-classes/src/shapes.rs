@@ -72,7 +72,7 @@ fn is_initialiser_replaced(
     if !is_ignored && releases.is_some_and(|releases| only_names_release(old, new, releases)) {
         findings.notes.insert(format!("{name} keeps the version number of the old jar"));
     } else if !is_ignored && initialiser::is_replaceable(versions, [old, new], findings.options) {
-        let remedy = remedy.map(|remedy| format!("; to build for such a JVM, {remedy}")).unwrap_or_default();
+        let remedy = remedy.map_or_default(|remedy| format!("; to build for such a JVM, {remedy}"));
         findings.refuse_unless_unused(
             &old.name,
             &symbol,

@@ -102,7 +102,7 @@ fn is_wrapped(own: &Code, old: &Code) -> bool {
 /// The instructions of a method as a JVM would give them out.
 fn visible(class: &Class, name: &str, descriptor: &str) -> Vec<Instruction> {
     let code = class.method(name, descriptor).and_then(|own| own.code.as_ref());
-    let mut instructions = code.map(|code| code.instructions.clone()).unwrap_or_default();
+    let mut instructions = code.map_or_default(|code| code.instructions.clone());
     for instruction in &mut instructions {
         match instruction {
             Instruction::Dynamic(dynamic) => dynamic.bootstrap.clear(),

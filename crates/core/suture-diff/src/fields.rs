@@ -336,7 +336,7 @@ fn by_formula(build: &Build<'_>, relocation: Relocation) -> Relocated {
             Stored::TableDistance => {
                 let from = place.wrapping_sub(addend as u64);
                 let is_so = from.wrapping_add_signed(value) == build.offset_table()?;
-                (Form::ToOffsetTable, Some(from).filter(|_| is_so)?)
+                (Form::ToOffsetTable, is_so.then_some(from)?)
             }
             _ => return None,
         };

@@ -7,7 +7,7 @@ use croner::parser::{CronParser, Year};
 use croner::{CivilDate, CivilDateTime, CivilTime, CronDateTime, CronError, Resolution, Weekday};
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, TimeZoneDatabase};
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use serde::{Deserialize, Serialize};
 use suture_fleet_api::act::Command;
 use suture_fleet_api::drill::Schedule;
@@ -135,13 +135,13 @@ pub fn next_time(
         format!("the time zone `{zone}` is unknown; write for example Europe/Berlin or UTC")
     })?;
     let second = Timestamp::from_second(after.as_second()).unwrap_or(after);
-    let next = cron.find_next_occurrence(&Moment(second.to_zoned(zone)), false);
+    let next = cron.find_next_occurrence(&Moment(second.to_zoned_datetime(zone)), false);
     next.map(|moment| moment.0.timestamp()).map_err(|_| format!("`{text}` never comes; check day and month"))
 }
 
 /// croner's own support is for another major version of jiff.
 #[derive(Clone)]
-struct Moment(Zoned);
+struct Moment(ZonedDateTime);
 
 impl CronDateTime for Moment {
     fn to_civil(&self) -> CivilDateTime {
@@ -161,7 +161,7 @@ impl CronDateTime for Moment {
             [civil.month(), civil.day(), civil.hour(), civil.minute(), civil.second()].map(|part| part as i8);
         let resolve = || -> Result<_, jiff::Error> {
             let time = DateTime::new(civil.year() as i16, month, day, hour, minute, second, 0)?;
-            let time = self.0.time_zone().to_ambiguous_zoned(time);
+            let time = self.0.time_zone().to_ambiguous_zoned_datetime(time);
             Ok(match time.offset() {
                 AmbiguousOffset::Gap { .. } => Resolution::Gap,
                 AmbiguousOffset::Unambiguous { .. } => Resolution::Single(Self(time.earlier()?)),

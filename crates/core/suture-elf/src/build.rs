@@ -307,7 +307,7 @@ impl<'d> Build<'d> {
         let note = self.sections.iter().find(|s| s.name == ".note.gnu.build-id")?;
         let len = u32::from_le_bytes(note.data.get(4..8)?.try_into().ok()?) as usize;
         let id = note.data.get(NAME_AND_HEADER..NAME_AND_HEADER.checked_add(len)?)?;
-        Some((note.address + NAME_AND_HEADER as u64, id)).filter(|_| !id.is_empty())
+        (!id.is_empty()).then_some((note.address + NAME_AND_HEADER as u64, id))
     }
 
     fn read_relocations(
@@ -399,7 +399,7 @@ fn is_static_pie(sections: &[Section<'_>], _data: &[u8]) -> bool {
     const DT_FLAGS_1: u64 = 0x6fff_fffb;
     const DF_1_PIE: u64 = 0x0800_0000;
     let Some(dynamic) = sections.iter().find(|s| s.name == ".dynamic") else { return false };
-    let words = dynamic.data.chunks_exact(16).map(|pair| {
+    let words = dynamic.data.as_chunks::<16>().0.iter().map(|pair| {
         let (tag, value) = pair.split_at(8);
         let word = |bytes: &[u8]| bytes.iter().rev().fold(0_u64, |sum, byte| sum << 8 | u64::from(*byte));
         (word(tag), word(value))

@@ -180,7 +180,10 @@ impl<'d> GoBuildInfo<'d> {
 /// The offset of Go's build information in `data`, which must begin at an aligned address.
 pub fn go_build_info_at(data: &[u8]) -> Option<usize> {
     Some(
-        data.chunks_exact(GO_BUILD_INFO_ALIGN).position(|chunk| chunk.starts_with(GO_BUILD_INFO))?
+        data.as_chunks::<GO_BUILD_INFO_ALIGN>()
+            .0
+            .iter()
+            .position(|chunk| chunk.starts_with(GO_BUILD_INFO))?
             * GO_BUILD_INFO_ALIGN,
     )
 }

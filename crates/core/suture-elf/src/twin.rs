@@ -56,7 +56,7 @@ fn without_padding(twin: &Build<'_>, symbols: &[u8]) -> Vec<u8> {
         let Some(end) = before.map(|section| section.address.saturating_add(section.size)).max() else {
             continue;
         };
-        for symbol in symbols.chunks_exact_mut(SYMBOL_LEN) {
+        for symbol in symbols.as_chunks_mut::<SYMBOL_LEN>().0 {
             if symbol[SYMBOL_VALUE] == empty.address.to_le_bytes() && symbol[SYMBOL_SIZE] == [0; 8] {
                 symbol[SYMBOL_VALUE].copy_from_slice(&end.min(empty.address).to_le_bytes());
             }

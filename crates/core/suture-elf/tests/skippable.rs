@@ -33,7 +33,7 @@ fn with_tables_alone(file: &[u8]) -> Vec<u8> {
 fn skipped_parts_do_not_change_the_build() {
     let file = build();
     let skipped = parts(&with_tables_alone(&file));
-    assert!(!skipped.is_empty());
+    assert_ne!(skipped, [] as [std::ops::Range<u64>; 0]);
     let mut read = file.clone();
     for part in skipped {
         read[part.start as usize..part.end as usize].fill(0);

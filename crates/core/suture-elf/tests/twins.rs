@@ -38,7 +38,7 @@ fn a_twin_is_the_same_in_memory() {
     let stamped = twin::with_build_id_of(&shipped, &made).unwrap();
     let stamped = Build::parse(&stamped).unwrap();
     assert_eq!(stamped.build_id(), shipped.build_id());
-    assert!(!stamped.relocations().is_empty());
+    assert_ne!(stamped.relocations(), []);
 
     let other = compile(&["-DLIMIT=101", "-Wl,--emit-relocs"], "other");
     let other = Build::parse(&other).unwrap();

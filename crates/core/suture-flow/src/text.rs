@@ -87,7 +87,7 @@ impl Display for Body<'_> {
                 [("#", Some(step.number).filter(|own| *own != 0)), ("&", step.address), ("^", step.shift)];
             words.extend(numbers.iter().filter_map(|(mark, number)| Some(format!("{mark}{}", (*number)?))));
             words.extend(step.loans.iter().map(|(argument, slot)| format!("{argument}:{slot}")));
-            let slot = |slot: &Option<Place>| slot.map(|own| own.to_string()).unwrap_or_default();
+            let slot = |slot: &Option<Place>| slot.map_or_default(|own| own.to_string());
             words.extend(step.containers.iter().map(|(argument, own)| format!("{argument}?{}", slot(own))));
             if step.action != Action::Return && *next != [at + 1] {
                 words.extend(["->".to_owned()].into_iter().chain(next.iter().map(usize::to_string)));

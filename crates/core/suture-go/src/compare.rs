@@ -155,8 +155,7 @@ fn delta(
             return Err(changes.refusals.clone());
         }
         let emitted = emit::emit(changes, builds.clone())?;
-        let refusals =
-            shipped.map(|shipped| shipped.check_carried(changes, &emitted.carried)).unwrap_or_default();
+        let refusals = shipped.map_or_default(|shipped| shipped.check_carried(changes, &emitted.carried));
         if refusals.is_empty() { Ok(emitted) } else { Err(refusals) }
     };
     let mut emitted = emit(&changes);

@@ -36,8 +36,7 @@ pub(crate) fn describe(
         let loops: Vec<_> =
             symbols.map(|own| Range { start: own.address, end: own.address + u64::from(own.size) }).collect();
         let holders = holders::of(changes, found);
-        let (loops, holders) =
-            holders.filter(|_| !loops.is_empty()).map(|own| (loops, own)).unwrap_or_default();
+        let (loops, holders) = holders.filter(|_| !loops.is_empty()).map_or_default(|own| (loops, own));
         let serves = !found.shown.is_empty();
         if serves || !loops.is_empty() {
             let listed = if serves { &mut report.already_run } else { &mut report.in_loops };
@@ -146,7 +145,7 @@ fn is_address_taken(program: &Program<'_, '_>, id: Id) -> bool {
 
 fn function(program: &Program<'_, '_>, id: Id) -> FunctionRef {
     let symbol = program.symbol(id);
-    let (file, line) = program.function(id).map(|function| function.place()).unwrap_or_default();
+    let (file, line) = program.function(id).map_or_default(|function| function.place());
     FunctionRef {
         name: symbol.name.to_owned(),
         symbol: symbol.name.to_owned(),

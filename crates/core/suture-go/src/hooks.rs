@@ -83,7 +83,7 @@ impl Declared {
 /// The package and the number of a function that the source calls `init`.
 fn number_of<'d>(symbol: &Symbol<'d>) -> Option<(&'d str, u32)> {
     let (package, number) = symbol.name.rsplit_once(".init.").filter(|_| symbol.kind == Kind::Function)?;
-    Some((package, number.parse().ok()?)).filter(|_| !symbol.name.contains(".map.init."))
+    (!symbol.name.contains(".map.init.")).then_some((package, number.parse().ok()?))
 }
 
 fn renumber(map: &mut LinkMap<'_>, declarations: &[Id]) {

@@ -204,7 +204,7 @@ impl<'b, 'd> Program<'b, 'd> {
 
     /// A refusal that names a symbol, and for a function its place.
     pub(crate) fn refusal(&self, id: Id, code: RefusalCode, message: &str, help: &str) -> Refusal {
-        let (file, line) = self.function(id).map(|function| function.place()).unwrap_or_default();
+        let (file, line) = self.function(id).map_or_default(|function| function.place());
         Refusal { file: file.to_owned(), line, ..refusal(self.symbol(id).name, code, message, help) }
     }
 }

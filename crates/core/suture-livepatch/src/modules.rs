@@ -228,8 +228,11 @@ fn build_id(headers: &Headers, bias: u64, memory: &dyn Memory) -> Option<String>
 /// The value of one entry of an auxiliary vector: pairs of words, ended by a pair of zeros.
 fn auxiliary(auxv: &[u8], entry: u64) -> Option<u64> {
     let (words, _) = auxv.as_chunks::<8>();
-    let mut pairs =
-        words.chunks_exact(2).map(|pair| (u64::from_le_bytes(pair[0]), u64::from_le_bytes(pair[1])));
+    let mut pairs = words
+        .as_chunks::<2>()
+        .0
+        .iter()
+        .map(|pair| (u64::from_le_bytes(pair[0]), u64::from_le_bytes(pair[1])));
     pairs.find(|&(key, value)| key == entry && value != 0).map(|(_, value)| value)
 }
 

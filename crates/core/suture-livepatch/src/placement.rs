@@ -128,7 +128,7 @@ mod tests {
             pages in 1_u64..64,
         ) {
             let edges: Vec<u64> = cuts.into_iter().map(|n| n * PAGE * 16).collect();
-            let maps: Vec<_> = edges.chunks_exact(2).map(|pair| mapping(pair[0], pair[1], None)).collect();
+            let maps: Vec<_> = edges.as_chunks::<2>().0.iter().map(|pair| mapping(pair[0], pair[1], None)).collect();
             let image = maps[image % maps.len()].range;
             if let Some(base) = place(&maps, image, pages * PAGE, LIMITS) {
                 let image = Range { start: base - PAGE, end: base + (pages + 1) * PAGE };

@@ -87,8 +87,8 @@ impl SeccompData {
         words[0] = self.nr as u32;
         words[1] = self.arch;
         let long = [self.instruction_pointer].into_iter().chain(self.args);
-        for (pair, value) in words[2..].chunks_exact_mut(2).zip(long) {
-            pair.copy_from_slice(&[value as u32, (value >> 32) as u32]);
+        for (pair, value) in words[2..].as_chunks_mut::<2>().0.iter_mut().zip(long) {
+            *pair = [value as u32, (value >> 32) as u32];
         }
         words
     }

@@ -151,7 +151,7 @@ impl Answer {
             Self::Disclosure(decision) => return ids(&decision.rules, true),
             Self::Route(decision) => {
                 let chosen = decision.routes.iter().find(|verdict| Some(verdict.route) == decision.route);
-                return chosen.map(|verdict| ids(&verdict.rules, false)).unwrap_or_default();
+                return chosen.map_or_default(|verdict| ids(&verdict.rules, false));
             }
         };
         spoken.map(|rule| rule.rule.clone()).collect()
@@ -187,7 +187,7 @@ impl Expectation {
             Answer::Route(decision) => {
                 for (route, expected) in &self.closed {
                     let verdict = decision.routes.iter().find(|verdict| verdict.route.word() == route);
-                    let against = verdict.map(|verdict| ids(&verdict.rules, true)).unwrap_or_default();
+                    let against = verdict.map_or_default(|verdict| ids(&verdict.rules, true));
                     same(&format!("what closes {route}"), Some(expected), against);
                 }
                 if self.due.is_some() && self.due != decision.due {

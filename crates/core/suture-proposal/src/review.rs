@@ -176,10 +176,8 @@ fn signed(digest: Digest, statements: &[u8], root: &TrustRoot) -> Rows {
     for (by, statement) in genuine(digest, statements, root) {
         match &statement.predicate {
             Predicate::Rehearsed(result) if result.failed.is_empty() => {
-                let pause = result
-                    .pause()
-                    .map(|pause| format!("; the longest pause was {pause:.2?}"))
-                    .unwrap_or_default();
+                let pause =
+                    result.pause().map_or_default(|pause| format!("; the longest pause was {pause:.2?}"));
                 rows.push((
                     Derived,
                     format!("rehearsed by {by}, and passed: {}{pause}", result.passed.join(", ")),

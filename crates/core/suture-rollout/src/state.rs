@@ -265,7 +265,7 @@ impl State {
         &'a self,
         group: &str,
     ) -> impl Iterator<Item = (&'a String, &'a usize)> + use<'a> {
-        self.seats.get(group).map(BTreeMap::iter).unwrap_or_default()
+        self.seats.get(group).map_or_default(BTreeMap::iter)
     }
 
     /// The same, and those that the plan declares for it. A node may come twice.

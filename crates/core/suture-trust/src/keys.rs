@@ -129,7 +129,7 @@ impl FromStr for PublicKey {
         let key =
             ssh_key::PublicKey::from_openssh(text.trim()).map_err(|error| malformed(&error_line(&error)))?;
         match key.key_data() {
-            KeyData::Ed25519(bytes) => Self::from_bytes(&bytes.0, key.comment()),
+            KeyData::Ed25519(bytes) => Self::from_bytes(&bytes.0, key.comment().as_str_lossy()),
             other => Err(KeyError::WrongType(error_line(&other.algorithm()))),
         }
     }

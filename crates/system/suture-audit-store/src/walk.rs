@@ -125,7 +125,7 @@ impl UpperTiles<'_> {
         if current.as_ref().is_none_or(|(kept, _)| *kept != tile) {
             *current = Some((tile, self.reader.content(&tile)?));
         }
-        let (hashes, _) = current.as_ref().map(|(_, content)| content.as_chunks()).unwrap_or_default();
+        let (hashes, _) = current.as_ref().map_or_default(|(_, content)| content.as_chunks());
         if hashes.get((node.index % WIDTH) as usize) == Some(&hash.0) {
             return Ok(());
         }

@@ -299,8 +299,7 @@ impl Ports for JarFixes {
         if !names.is_empty() {
             let owner = self.fixes.iter().position(|fix| fix.tests.contains(tests[0])).unwrap_or_default();
             let reference = self.fixes[owner].reference.as_ref().ok();
-            let added =
-                &reference.zip(open.as_ref()).map(|(own, jar)| own.lacked_by(jar)).unwrap_or_default();
+            let added = &reference.zip(open.as_ref()).map_or_default(|(own, jar)| own.lacked_by(jar));
             let (file, release) = &self.suites[tests[0].suite];
             let release = &tolerated(self.sources(owner).jar(Some(release)))?.unwrap_or_default();
             known.extend(self.rebuilder.test(&jar, &Suite { file, added, release }, &names, deadline)?);
@@ -317,7 +316,7 @@ impl Ports for JarFixes {
         let Fix { reference, known, .. } = &self.fixes[fix];
         let of_fix =
             |reference| classes::of_fix(known, &self.locations[fix].words, reference, self.sources(fix));
-        reference.as_ref().map(of_fix).unwrap_or_default()
+        reference.as_ref().map_or_default(of_fix)
     }
 
     fn lacks_source(&self, fix: usize) -> bool {

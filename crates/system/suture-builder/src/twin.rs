@@ -105,7 +105,7 @@ pub(crate) fn adopt(
         return running::difference(&made, running).map_or(Ok(made), Err);
     };
     if let Some(name) = parts.map_or_else(|| proof.difference(), |parts| parts.accept(proof)) {
-        let settings = running::settings(&made, running).map(|what| format!("; {what}")).unwrap_or_default();
+        let settings = running::settings(&made, running).map_or_default(|what| format!("; {what}"));
         return Err(format!(
             "the function `{}` differs, or is in only one of them{settings}",
             name.escape_debug()

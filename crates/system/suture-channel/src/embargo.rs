@@ -41,6 +41,7 @@ impl Recipients {
             if recipients.len() == RECIPIENTS_MAX {
                 return Err(input("the recipients".to_owned(), "there are more than 4096"));
             }
+            #[expect(deprecated, reason = "these are the keys that operators have")]
             let recipient: Box<dyn Recipient + Send> = if line.starts_with("age1") {
                 Box::new(age::x25519::Recipient::from_str(line).map_err(|why| input(shown(), why))?)
             } else if line.starts_with("ssh-ed25519 ") {
@@ -115,7 +116,7 @@ fn open_key(text: &[u8], passphrase: Option<&[u8]>) -> Result<PrivateKey, String
 /// Generates an opaque name: 128 random bits.
 pub(crate) fn opaque_name() -> Result<String, ChannelError> {
     let mut random = [0; 16];
-    getrandom::getrandom(&mut random).map_err(|error| ChannelError::Failed {
+    getrandom::fill(&mut random).map_err(|error| ChannelError::Failed {
         what: "a random name".to_owned(),
         source: io::Error::other(error.to_string()),
     })?;
@@ -169,6 +170,7 @@ mod tests {
 
     fn identity() -> (String, Identities) {
         use age::secrecy::ExposeSecret as _;
+        #[expect(deprecated, reason = "these are the keys that operators have")]
         let identity = age::x25519::Identity::generate();
         let mut identities = Identities::default();
         identities.add(identity.to_string().expose_secret().as_bytes(), "test", None).unwrap();

@@ -92,7 +92,7 @@ impl EmbargoRecord {
             files.iter().map(|file| SealedFile { name: file.name.clone(), sha256: sha256(&file.content) });
         Self {
             schema: SCHEMA,
-            name: files.first().map(|bundle| bundle.name.clone()).unwrap_or_default(),
+            name: files.first().map_or_default(|bundle| bundle.name.clone()),
             until,
             recipients,
             files: named.collect(),

@@ -23,7 +23,7 @@ use crate::limits::{
     SNAPSHOT_LEN_MAX, TARGETS_LEN_MAX, TIMESTAMP_LEN_MAX, TRIES_MAX,
 };
 use crate::name::Kind;
-use crate::{ChannelError, Identities, Rejection, Role, embargo, metadata, padded_archive, policy};
+use crate::{ChannelError, Identities, Rejection, Role, embargo, expiry, metadata, padded_archive, policy};
 
 use chain::Roots;
 use delivery::Directory;
@@ -87,7 +87,7 @@ async fn run(request: &Fetch<'_>) -> Result<Delivery, ChannelError> {
         Ok(repository) => repository,
         Err(error) => {
             trusted.keep_root(scratch.path())?;
-            return Err(explain::load(error, scratch.path()));
+            return Err(explain::load(*error, scratch.path()));
         }
     };
     check_channel(request, &mut trusted, &repository, &roots).await?;
@@ -157,7 +157,7 @@ async fn load(
     transport: DefaultTransport,
     trusted: &Trusted,
     scratch: &Path,
-) -> Result<Repository, tough::error::Error> {
+) -> Result<Repository, Box<tough::error::Error>> {
     let limits = tough::Limits {
         max_root_size: ROOT_LEN_MAX,
         max_targets_size: TARGETS_LEN_MAX,
@@ -173,6 +173,7 @@ async fn load(
         .expiration_enforcement(tough::ExpirationEnforcement::Unsafe)
         .load()
         .await
+        .map_err(Box::new)
 }
 
 /// TUF 5.3.10, 5.4.4, 5.5.6, 5.6.6 and, for delegated roles, 5.6.7: nothing that has expired
@@ -181,12 +182,12 @@ fn check_expiry(repository: &Repository, now: Timestamp) -> Result<(), Rejection
     let check = |role: &str, expired: Timestamp| {
         if expired > now { Ok(()) } else { Err(Rejection::Expired { role: role.to_owned(), expired, now }) }
     };
-    check("root", repository.root().signed.expires)?;
-    check("timestamp", repository.timestamp().signed.expires)?;
-    check("snapshot", repository.snapshot().signed.expires)?;
-    check("targets", repository.targets().signed.expires)?;
+    check("root", expiry::of(&repository.root().signed))?;
+    check("timestamp", expiry::of(&repository.timestamp().signed))?;
+    check("snapshot", expiry::of(&repository.snapshot().signed))?;
+    check("targets", expiry::of(&repository.targets().signed))?;
     each_delegated(&repository.targets().signed, &mut |role| match &role.targets {
-        Some(targets) => check(&role.name, targets.signed.expires),
+        Some(targets) => check(&role.name, expiry::of(&targets.signed)),
         None => Err(Rejection::RoleDropped { role: role.name.clone() }),
     })
 }

@@ -25,6 +25,7 @@ mod directories;
 mod embargo;
 mod embargo_record;
 mod error;
+mod expiry;
 mod fetch;
 mod identity;
 mod init;

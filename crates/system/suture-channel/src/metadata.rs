@@ -16,7 +16,7 @@ use tough::schema::{
 };
 
 use crate::name::PATCHES_PATHS;
-use crate::{ChannelError, Keys, PublicKey, Rejection, Role, RoleSigner, channel_dir};
+use crate::{ChannelError, Keys, PublicKey, Rejection, Role, RoleSigner, channel_dir, expiry};
 
 /// The version of the specification that documents name.
 const SPECIFICATION: &str = "1.0.0";
@@ -130,7 +130,7 @@ pub(crate) fn root(
         spec_version: SPECIFICATION.to_owned(),
         consistent_snapshot: true,
         version,
-        expires,
+        expires: expiry::field(expires),
         keys: HashMap::new(),
         roles: HashMap::new(),
         _extra: HashMap::new(),
@@ -180,7 +180,7 @@ pub(crate) fn targets(
     files: HashMap<TargetName, Target>,
     delegations: Option<Delegations>,
 ) -> Targets {
-    let mut targets = Targets::new(SPECIFICATION.to_owned(), version, expires);
+    let mut targets = Targets::new(SPECIFICATION.to_owned(), version, expiry::field(expires));
     targets.targets = files;
     targets.delegations = delegations;
     targets
@@ -188,14 +188,14 @@ pub(crate) fn targets(
 
 /// Builds the snapshot metadata.
 pub(crate) fn snapshot(version: NonZeroU64, expires: Time, listed: [(Role, Metafile); 2]) -> Snapshot {
-    let mut snapshot = Snapshot::new(SPECIFICATION.to_owned(), version, expires);
+    let mut snapshot = Snapshot::new(SPECIFICATION.to_owned(), version, expiry::field(expires));
     snapshot.meta = listed.into_iter().map(|(role, meta)| (format!("{role}.json"), meta)).collect();
     snapshot
 }
 
 /// Builds the timestamp metadata.
 pub(crate) fn timestamp(version: NonZeroU64, expires: Time, listed: Metafile) -> Timestamp {
-    let mut timestamp = Timestamp::new(SPECIFICATION.to_owned(), version, expires);
+    let mut timestamp = Timestamp::new(SPECIFICATION.to_owned(), version, expiry::field(expires));
     timestamp.meta.insert("snapshot.json".to_owned(), listed);
     timestamp
 }

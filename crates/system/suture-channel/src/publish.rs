@@ -21,7 +21,7 @@ use crate::published::{Current, Published};
 use crate::write_out::carry_out;
 use crate::{
     ChannelDir, ChannelError, Keys, PendingPublication, Rejection, Role, RoleSigner, content, directories,
-    embargo, embargo_record, identity, lock, refusals, rotate,
+    embargo, embargo_record, expiry, identity, lock, refusals, rotate,
 };
 
 /// The metadata to sign again.
@@ -156,10 +156,10 @@ impl<'a> Planner<'a> {
         if root_is_new {
             check_root(&root, published.root.as_ref())?;
         }
-        if root.signed.signed.expires <= now {
+        if expiry::of(&root.signed.signed) <= now {
             let why = format!(
                 "it expired at {}, and nodes refuse whatever comes with it",
-                root.signed.signed.expires
+                expiry::of(&root.signed.signed)
             );
             let help = "run `suture channel rotate --renew` with the keys of root, and then `suture channel publish`";
             return Err(ChannelError::input("the root metadata", why, help));
@@ -213,11 +213,11 @@ impl<'a> Planner<'a> {
             lists.map(|(name, target)| (name.raw().to_owned(), sha256(target))).collect();
         let (added, removed) = self.difference(&signed);
         let roles = BTreeMap::from([
-            (Role::Root, (self.root.signed.signed.version.get(), self.root.signed.signed.expires)),
-            (Role::Targets, (targets.signed.signed.version.get(), targets.signed.signed.expires)),
-            (Role::Snapshot, (snapshot.signed.signed.version.get(), snapshot.signed.signed.expires)),
-            (Role::Timestamp, (timestamp.signed.signed.version.get(), timestamp.signed.signed.expires)),
-            (Role::Patches, (patches.signed.signed.version.get(), patches.signed.signed.expires)),
+            (Role::Root, (self.root.signed.signed.version.get(), expiry::of(&self.root.signed.signed))),
+            (Role::Targets, (targets.signed.signed.version.get(), expiry::of(&targets.signed.signed))),
+            (Role::Snapshot, (snapshot.signed.signed.version.get(), expiry::of(&snapshot.signed.signed))),
+            (Role::Timestamp, (timestamp.signed.signed.version.get(), expiry::of(&timestamp.signed.signed))),
+            (Role::Patches, (patches.signed.signed.version.get(), expiry::of(&patches.signed.signed))),
         ]);
         Ok(Plan { writes, publication: Publication { roles, added, removed, left: Vec::new() }, signed })
     }
@@ -326,7 +326,7 @@ impl<'a> Planner<'a> {
         old: Option<&Document<Targets>>,
         same: impl Fn(&Targets) -> bool,
     ) -> Result<Option<Document<Targets>>, ChannelError> {
-        let alive = |old: &&Document<Targets>| old.signed.signed.expires > self.now;
+        let alive = |old: &&Document<Targets>| expiry::of(&old.signed.signed) > self.now;
         if self.scope == Scope::Refresh {
             return old.filter(alive).cloned().map(Some).ok_or_else(|| {
                 let why = "it is not published, has expired, or its keys have changed";
@@ -336,7 +336,7 @@ impl<'a> Planner<'a> {
         }
         let Some(old) = old.filter(alive).filter(|old| same(&old.signed.signed)) else { return Ok(None) };
         let half = self.now + self.settings.expires.of(role).half();
-        let stays = old.signed.signed.expires > half || keys.missing(self.signers).0 > 0;
+        let stays = expiry::of(&old.signed.signed) > half || keys.missing(self.signers).0 > 0;
         Ok(stays.then(|| old.clone()))
     }
 

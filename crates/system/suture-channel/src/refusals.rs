@@ -80,8 +80,7 @@ impl<'a> RefusalStore<'a> {
         let digest = Digest::of(bundle);
         let offered = self.find_refusals(digest, &lines(name, statements, &self.roots)?);
         let remembered = self.find_refusals(digest, &self.remembered(digest)?);
-        let public =
-            self.public.get(&digest).map(|public| self.find_refusals(digest, public)).unwrap_or_default();
+        let public = self.public.get(&digest).map_or_default(|public| self.find_refusals(digest, public));
         let mut known = remembered.refusals.iter().chain(&public.refusals);
         if let Some((_, dropped)) = known.find(|(id, _)| !offered.refusals.contains_key(*id)) {
             return Err(Rejection::RefusalDropped { name: name.to_owned(), reason: reason(dropped) }.into());

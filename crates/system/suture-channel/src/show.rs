@@ -8,7 +8,7 @@ use tough::schema::Root;
 use crate::metadata::{Document, keys_of, sha256};
 use crate::published::Published;
 use crate::rotate::{self, RootState};
-use crate::{ChannelDir, ChannelError, Keys, PublicKey, Rejection, Role, content, embargo_record};
+use crate::{ChannelDir, ChannelError, Keys, PublicKey, Rejection, Role, content, embargo_record, expiry};
 
 /// The current state of a channel.
 #[derive(Debug, Clone)]
@@ -124,7 +124,7 @@ pub fn show_root(file: &[u8], now: Timestamp) -> Result<Overview, ChannelError> 
     let help = "give the file N.root.json of a channel";
     let document = Document::<Root>::parse(file.to_vec(), "the root", help)?;
     let root = &document.signed.signed;
-    let published = Some((root.version.get(), root.expires));
+    let published = Some((root.version.get(), expiry::of(root)));
     let of_root = [Role::Root, Role::Targets, Role::Snapshot, Role::Timestamp];
     let roles = of_root.into_iter().map(|role| {
         let keys = keys_of(root, role)?;
@@ -132,7 +132,7 @@ pub fn show_root(file: &[u8], now: Timestamp) -> Result<Overview, ChannelError> 
         Ok(RoleView {
             role,
             published: published.filter(|_| is_root),
-            expired: is_root && root.expires <= now,
+            expired: is_root && expiry::of(root) <= now,
             threshold: keys.threshold,
             keys: keys.keys.iter().map(PublicKey::fingerprint).collect(),
         })
@@ -151,23 +151,23 @@ fn version_and_expiry(published: &Published, role: Role) -> Option<(u64, Timesta
     match role {
         Role::Root => published.root.as_ref().map(|root| {
             let root = &root.signed.signed;
-            (root.version.get(), root.expires)
+            (root.version.get(), expiry::of(root))
         }),
         Role::Targets => current.map(|current| {
             let targets = &current.targets.signed.signed;
-            (targets.version.get(), targets.expires)
+            (targets.version.get(), expiry::of(targets))
         }),
         Role::Patches => current.map(|current| {
             let patches = &current.patches.signed.signed;
-            (patches.version.get(), patches.expires)
+            (patches.version.get(), expiry::of(patches))
         }),
         Role::Snapshot => current.map(|current| {
             let snapshot = &current.snapshot.signed.signed;
-            (snapshot.version.get(), snapshot.expires)
+            (snapshot.version.get(), expiry::of(snapshot))
         }),
         Role::Timestamp => current.map(|current| {
             let timestamp = &current.timestamp.signed.signed;
-            (timestamp.version.get(), timestamp.expires)
+            (timestamp.version.get(), expiry::of(timestamp))
         }),
     }
 }

@@ -159,7 +159,7 @@ fn examined(pid: i32) -> Result<(Process, PathBuf), Failure> {
         Patchability::Blocked(refusal) => (Some(false), Some(refusal.to_string())),
     };
     let program = target.modules.iter().find(|module| module.is_executable);
-    let path = program.map(|module| module.path.trim_end_matches(" (deleted)")).unwrap_or_default();
+    let path = program.map_or_default(|module| module.path.trim_end_matches(" (deleted)"));
     let is_foreign = target.unsupported_runtime().is_some();
     Ok((
         Process { pid, name: suture_os::process::name(pid), patchable, why, is_foreign },

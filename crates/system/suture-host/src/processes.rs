@@ -148,6 +148,6 @@ mod tests {
             assert!(units.iter().any(|unit| unit == "nginx"), "{groups}");
             assert!(!units.iter().any(|unit| unit.is_empty() || unit == "ngin"), "{groups}");
         }
-        assert!(units_of("0::/\n").is_empty());
+        assert_eq!(units_of("0::/\n"), [] as [String; 0]);
     }
 }

@@ -298,9 +298,9 @@ impl Database {
         match self.family {
             Some(PackageManager::Apt) => dpkg::read(root, profile),
             Some(PackageManager::Dnf) => rpm::read(root, profile),
-            Some(PackageManager::Apk) => apk::parse(
-                &apk::INSTALLED.iter().find_map(|path| root.open(path)).map(root::text).unwrap_or_default(),
-            ),
+            Some(PackageManager::Apk) => {
+                apk::parse(&apk::INSTALLED.iter().find_map(|path| root.open(path)).map_or_default(root::text))
+            }
             None => Ok(Vec::new()),
         }
     }

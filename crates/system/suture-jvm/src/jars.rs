@@ -114,7 +114,7 @@ impl Jvm {
             let compressed =
                 jar.names().filter(|name| name.strip_suffix(".jar").is_some() && !stored.contains(name));
             let inner = compressed.flat_map(|name| jar.read(name)).flat_map(|content| {
-                Jar::open(&content, content.len() as u64).map(|inner| classes(&inner)).unwrap_or_default()
+                Jar::open(&content, content.len() as u64).map_or_default(|inner| classes(&inner))
             });
             classes(jar).into_iter().chain(inner).collect()
         };

@@ -103,7 +103,7 @@ impl Jvm {
 
     /// The shaded copies of the classes that its patches for one jar replace, whether or not they are loaded.
     pub fn shaded_copies(&self, build: &str) -> Vec<String> {
-        let patches = self.record().map(|record| record.listing.patches).unwrap_or_default();
+        let patches = self.record().map_or_default(|record| record.listing.patches);
         let on = || patches.iter().filter(|patch| patch.is_on);
         let copies =
             on().filter(|patch| patch.build_id == build).flat_map(|own| self.copies(&own.id, &own.prints));

@@ -111,11 +111,8 @@ pub(crate) fn change(serial: u32, listing: &Listing, deltas: &[(&str, &Delta)]) 
         out.bytes(Vec::from_iter(names).join(";").as_bytes());
     }
     for patch in &listing.patches {
-        let all = deltas
-            .iter()
-            .find(|(id, _)| *id == patch.id)
-            .map(|(_, delta)| conditions(delta))
-            .unwrap_or_default();
+        let all =
+            deltas.iter().find(|(id, _)| *id == patch.id).map_or_default(|(_, delta)| conditions(delta));
         if all.iter().map(|condition| condition.facts.len()).fold(all.len(), usize::max) > u16::MAX.into() {
             return Err(Refusal::new("unsupported", "the patch needs more than 65,535 checks", RESTART));
         }

@@ -65,7 +65,7 @@ impl Directory {
             .any(|entry| entry.path().extension().is_some_and(|end| end == "class"))
     }
 
-    fn walk(&self) -> impl Iterator<Item = walkdir::Result<walkdir::DirEntry>> {
+    fn walk(&self) -> impl Iterator<Item = Result<walkdir::DirEntry, walkdir::Error>> {
         let may_be_package = |entry: &walkdir::DirEntry| {
             let name = entry.file_name().to_string_lossy();
             !(name.starts_with('.') || self.path == "/" && entry.depth() == 1 && SYSTEM.contains(&&*name))

@@ -134,7 +134,7 @@ impl FileKey {
         let pair = pair.ok_or_else(|| KeyFileError::WrongType(key.algorithm().to_string()))?;
         let seed = Zeroizing::new(pair.private.to_bytes());
         let secret = SigningKey::from_bytes(&seed);
-        let public = PublicKey::from_bytes(secret.verifying_key().as_bytes(), key.comment());
+        let public = PublicKey::from_bytes(secret.verifying_key().as_bytes(), key.comment().as_str_lossy());
         Ok(Self { public: public.map_err(KeyFileError::Unusable)?, secret })
     }
 }
@@ -175,7 +175,7 @@ pub fn read_public(path: &Path) -> Result<PublicKey, KeyFileError> {
     let key = parse(&text)?;
     let public = key.public_key().key_data().ed25519();
     let public = public.ok_or_else(|| KeyFileError::WrongType(key.algorithm().to_string()))?;
-    PublicKey::from_bytes(&public.0, key.comment()).map_err(KeyFileError::Unusable)
+    PublicKey::from_bytes(&public.0, key.comment().as_str_lossy()).map_err(KeyFileError::Unusable)
 }
 
 /// Whether `path` holds a private key.

@@ -35,7 +35,7 @@ impl NewKey {
     /// Never: every 32 bytes are an Ed25519 secret whose public half is not a weak point.
     pub fn generate(comment: &str) -> Result<Self, RandomError> {
         let mut seed = Zeroizing::new([0; 32]);
-        getrandom::getrandom(&mut *seed)?;
+        getrandom::fill(&mut *seed)?;
         let pair = Ed25519Keypair::from_seed(&seed);
         let public =
             PublicKey::from_bytes(&pair.public.0, comment).expect("clamped scalars give no weak points");
@@ -78,8 +78,8 @@ impl NewKey {
         };
         let mut salt = vec![0; SALT_LEN];
         let mut check = [0; 4];
-        getrandom::getrandom(&mut salt)?;
-        getrandom::getrandom(&mut check)?;
+        getrandom::fill(&mut salt)?;
+        getrandom::fill(&mut check)?;
         let kdf = Kdf::Bcrypt { salt, rounds: ROUNDS };
         let check = u32::from_ne_bytes(check);
         let encrypted = self.key.encrypt_with(Cipher::Aes256Ctr, kdf, check, passphrase.as_bytes());

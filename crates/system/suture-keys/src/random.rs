@@ -13,6 +13,6 @@ pub struct RandomError(#[from] getrandom::Error);
 /// The kernel gives none.
 pub fn salt() -> Result<[u8; 32], RandomError> {
     let mut salt = [0; 32];
-    getrandom::getrandom(&mut salt)?;
+    getrandom::fill(&mut salt)?;
     Ok(salt)
 }

@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn a_file_is_found_packed_or_not_and_through_a_hard_link() {
         assert_eq!([copied("", "bin/a").unwrap(), copied("--gzip", "bin/b").unwrap()], [b"code"; 2]);
-        assert!(copied("", "a").unwrap().is_empty());
+        assert_eq!(copied("", "a").unwrap(), [] as [u8; 0]);
     }
 
     #[test]

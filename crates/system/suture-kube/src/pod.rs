@@ -167,7 +167,7 @@ impl From<Value> for Pod {
             is_leaving: metadata["deletionTimestamp"].is_string() || holds("DisruptionTarget").is_some(),
             gate: items(&spec["readinessGates"])
                 .any(|gate| gate["conditionType"] == GATE)
-                .then(|| holds(GATE).map(|open| text(&open["message"])).unwrap_or_default()),
+                .then(|| holds(GATE).map_or_default(|open| text(&open["message"]))),
             ..Self::default()
         };
         for (kind, specs, statuses) in [

@@ -38,7 +38,7 @@ fn on(mut descriptor: Value, architecture: &str) -> Value {
 impl Registry {
     fn add(&mut self, kind: &str, content: impl Into<Vec<u8>>) -> Value {
         let content = content.into();
-        let (digest, size) = (format!("sha256:{:x}", Sha256::digest(&content)), content.len());
+        let (digest, size) = (format!("sha256:{}", hex::encode(Sha256::digest(&content))), content.len());
         self.0.insert(digest.clone(), content);
         json!({ "mediaType": format!("application/vnd.oci.image.{kind}"), "digest": digest, "size": size })
     }

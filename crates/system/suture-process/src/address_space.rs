@@ -155,7 +155,7 @@ impl AddressSpace {
         }
         match self.modules.iter().find(|module| module.range.contains(pc)) {
             Some(module) => format!("{}+{:#x}", module.name, pc.wrapping_sub(module.bias)),
-            None => self.mapping_at(pc).map(outside_modules).unwrap_or_default(),
+            None => self.mapping_at(pc).map_or_default(outside_modules),
         }
     }
 }

@@ -168,7 +168,7 @@ mod tests {
             ["/cg/freezer/a/b", "/cg/freezer/a", "/cg/freezer"].map(Path::new)
         );
         assert_eq!(directories(Hierarchy::Unified, "/", mounts), [Path::new("/cg/unified")]);
-        assert!(directories(Hierarchy::Controller("memory"), "/c", mounts).is_empty());
+        assert_eq!(directories(Hierarchy::Controller("memory"), "/c", mounts), [] as [PathBuf; 0]);
     }
 
     #[test]

@@ -5,7 +5,6 @@
 
 use std::io;
 
-use netlink_sys::protocols::NETLINK_CONNECTOR;
 use netlink_sys::{Socket, SocketAddr};
 
 /// Index and value of the process connector (`CN_IDX_PROC`, `CN_VAL_PROC`), and its multicast
@@ -64,9 +63,9 @@ impl ProcessEvents {
     /// # Errors
     /// This process lacks `CAP_NET_ADMIN` or is outside the host's network namespace.
     pub fn listen() -> io::Result<Self> {
-        let mut socket = Socket::new(NETLINK_CONNECTOR)?;
+        let socket = Socket::new(libc::NETLINK_CONNECTOR)?;
         // If this fails, a burst loses more events, and the loss is reported.
-        let _ = socket.set_rx_buf_sz(BUFFER_LEN as i32);
+        let _ = socket.set_rx_buf_sz(BUFFER_LEN);
         socket.bind(&SocketAddr::new(0, CONNECTOR))?;
         socket.connect(&SocketAddr::new(0, CONNECTOR))?;
         socket.send(&subscription(&LISTEN.to_ne_bytes()), 0)?;

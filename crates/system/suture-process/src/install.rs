@@ -86,7 +86,7 @@ impl Caller<'_, '_> {
         let pid = self.memory.pid();
         let digits = &record.id[..ID_DIGITS.min(record.id.len())];
         // Debuggers and profilers tell the patches of two copies of a library apart by their names.
-        let copy = record.copy.map(|copy| hex::encode(copy.mark)).unwrap_or_default();
+        let copy = record.copy.map_or_default(|copy| hex::encode(copy.mark));
         let descriptor = self.create_memory_file(&format!("{IMAGE_NAME_PREFIX}{digits}{copy}"));
         let descriptor = descriptor.map_err(|error| error.refusal(pid, needs))?;
         let result = self.fill(descriptor, installation).and_then(|()| self.map(descriptor, installation));

@@ -77,7 +77,7 @@ impl TargetProcess {
             self.applied().filter(|image| image.head.switch && image.record.bias == bias).collect();
         // A patch on top of another may have replaced its code.
         let loops = if let [only] = on[..] { only.record.loops.as_ref() } else { None };
-        let cleared = loops.map(|loops| loops.cleared(&self.memory)).unwrap_or_default();
+        let cleared = loops.map_or_default(|loops| loops.cleared(&self.memory));
         Holders::of_go(&self.memory, Runtime::new(layout, bias, &self.memory), cleared)
     }
 

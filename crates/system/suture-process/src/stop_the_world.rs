@@ -245,7 +245,7 @@ impl<'t> TracerThread<'t> {
         // An awaited thread stands still at each signal, and from its arrival on.
         let realtime = awaited.map(|_| RealtimePriority::begin());
         let Arrival { stepping, held_since } =
-            awaited.map(|awaited| self.await_return(awaited, section.memory)).unwrap_or_default();
+            awaited.map_or_default(|awaited| self.await_return(awaited, section.memory));
         if let Some(realtime) = realtime.filter(|_| held_since.is_some()) {
             realtime.keep();
         }

@@ -65,6 +65,6 @@ impl Reply {
 
     /// An array as keys and values.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &Self)> {
-        self.items().chunks_exact(2).map(|pair| (pair[0].text(), &pair[1]))
+        self.items().as_chunks::<2>().0.iter().map(|pair| (pair[0].text(), &pair[1]))
     }
 }

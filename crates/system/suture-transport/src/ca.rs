@@ -122,7 +122,10 @@ impl fmt::Debug for Ca {
 
 fn draft(subject: &str, hosts: &[String], now: Timestamp, life: Duration) -> Result<CertificateParams> {
     let date = |time: Result<Timestamp, jiff::Error>| {
-        time.ok().filter(|time| *time >= Timestamp::UNIX_EPOCH).map(SystemTime::from).ok_or(Error::Time)
+        time.ok()
+            .filter(|time| *time >= Timestamp::UNIX_EPOCH)
+            .and_then(|time| SystemTime::try_from(time).ok())
+            .ok_or(Error::Time)
     };
     let mut draft = CertificateParams::new(hosts)?;
     draft.distinguished_name.push(DnType::CommonName, subject);

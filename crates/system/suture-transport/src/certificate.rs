@@ -26,7 +26,7 @@ pub fn secret() -> String {
 
 pub(crate) fn random<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    getrandom::getrandom(&mut bytes).expect("Linux has random numbers");
+    getrandom::fill(&mut bytes).expect("Linux has random numbers");
     bytes
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use digest_io::IoWrapper;
 use sha2::{Digest as _, Sha256};
 
 /// The header of RFC 9530 with the SHA-256 of a body.
@@ -14,9 +15,9 @@ pub const CONTENT_DIGEST: &str = "content-digest";
 
 /// The value of [`CONTENT_DIGEST`].
 pub(crate) fn content_digest(mut content: impl Read) -> io::Result<String> {
-    let mut hash = Sha256::new();
+    let mut hash = IoWrapper(Sha256::new());
     io::copy(&mut content, &mut hash)?;
-    Ok(format!("sha-256=:{}:", STANDARD.encode(hash.finalize())))
+    Ok(format!("sha-256=:{}:", STANDARD.encode(hash.0.finalize())))
 }
 
 /// Reads a file from its start. Each copy has a position of its own, so a request can be repeated.

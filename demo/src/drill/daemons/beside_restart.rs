@@ -163,7 +163,7 @@ fn report(out: &Path) -> Result<(), Failure> {
                 own().filter(|own| own.failures > 0).count(),
                 own().filter(|own| own.took > run.late).count(),
                 own().map(|own| own.took * 1000.0).fold(0.0, f64::max),
-                lost.map(|count| count.to_string()).unwrap_or_default()
+                lost.map_or_default(|count| count.to_string())
             );
         }
     }

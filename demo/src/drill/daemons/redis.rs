@@ -33,10 +33,7 @@ impl Cluster {
     fn ask(&self, member: usize, command: &str) -> String {
         let mut client = Command::new("redis-cli");
         client.args(["-c", "-u", &format!("redis://{}", self.addresses[member])]).args(command.split(' '));
-        client
-            .output()
-            .map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned())
-            .unwrap_or_default()
+        client.output().map_or_default(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned())
     }
 }
 

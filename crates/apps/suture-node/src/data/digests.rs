@@ -7,6 +7,7 @@ use std::io::{self, ErrorKind, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
+use digest_io::IoWrapper;
 use sha2::{Digest as _, Sha256};
 use walkdir::WalkDir;
 
@@ -25,10 +26,10 @@ pub(super) fn of(path: &Path) -> Result<String, String> {
 }
 
 fn of_file(path: &Path) -> io::Result<String> {
-    let (file, mut hash) = (File::open(path)?, Sha256::new());
+    let (file, mut hash) = (File::open(path)?, IoWrapper(Sha256::new()));
     // A file that grows is read to an end too.
     io::copy(&mut (&file).take(file.metadata()?.len()), &mut hash)?;
-    Ok(hex::encode(hash.finalize()))
+    Ok(hex::encode(hash.0.finalize()))
 }
 
 fn of_tree(root: &Path) -> io::Result<String> {

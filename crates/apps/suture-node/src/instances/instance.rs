@@ -188,14 +188,13 @@ impl Instance {
     }
 
     fn rule<'s>(&self, settings: &'s Settings) -> Option<&'s InstanceRule> {
-        let labels =
-            self.container.as_ref().map(|(pod, container)| pod.labels_of(container)).unwrap_or_default();
+        let labels = self.container.as_ref().map_or_default(|(pod, container)| pod.labels_of(container));
         settings.instances.iter().find(|rule| rule.selects(&self.names, &labels))
     }
 
     /// What the operator has written takes the place of what was recognised.
     pub(super) fn configure(&mut self, settings: &Settings) {
-        let mut rule = self.found.as_ref().map(Recognised::rule).unwrap_or_default();
+        let mut rule = self.found.as_ref().map_or_default(Recognised::rule);
         if let Some(own) = self.rule(settings) {
             if own.consensus.is_some() || !own.groups.is_empty() {
                 (rule.consensus, rule.groups) = (own.consensus.or(Some(true)), own.groups.clone());

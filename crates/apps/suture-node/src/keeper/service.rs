@@ -53,7 +53,7 @@ impl Keeper {
     }
 
     pub(super) fn health(&self) -> Health {
-        self.service.as_ref().map(|service| service.health).unwrap_or_default()
+        self.service.as_ref().map_or_default(|service| service.health)
     }
 
     /// Runs a job on a thread that reaches the service.

@@ -43,7 +43,7 @@ impl Depositary {
         let shared = link.wait(Duration::from_secs(10), |shared| shared.machine().patches.is_some());
         let trust = trust_dir::find(shared.machine().trust.as_deref());
         drop(shared);
-        let amendments = trust.map(|directory| amendments::followed(&directory)).unwrap_or_default();
+        let amendments = trust.map_or_default(|directory| amendments::followed(&directory));
         let (client, offer) = (link.client(), Offer { deposit: self.deposit.clone(), amendments });
         let mut receipt = match client.offer(&offer) {
             // A server of an earlier release has no deposit.

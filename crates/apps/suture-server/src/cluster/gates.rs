@@ -86,7 +86,7 @@ impl Gates {
                 tracing::warn!(namespace = pod.namespace, pod = pod.name, "{text}");
                 alarms.push(Notice { pod: pod.uid.clone(), reason: "GateTimedOut", text, is_warning: true });
             }
-            let doubt = loss.map(|loss| format!("; {loss}")).unwrap_or_default();
+            let doubt = loss.map_or_default(|loss| format!("; {loss}"));
             let message = if opens { message(&pod) + &doubt } else { String::new() };
             let _ = writes.try_send(Box::new(move |cluster| cluster.set_gate(&pod, &message)));
         }

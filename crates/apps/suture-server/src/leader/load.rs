@@ -154,8 +154,7 @@ impl Replica {
 
     /// Gives a promoted standby the entries that only the old primary had, unless the log has gone on without them.
     pub(super) fn restore_lost(&mut self, replayed: &mut Replayed, lease: Term) -> Result<(), Interruption> {
-        let lost =
-            self.confirmed.as_ref().map(|confirmed| replayed.journal.lacking(confirmed)).unwrap_or_default();
+        let lost = self.confirmed.as_ref().map_or_default(|confirmed| replayed.journal.lacking(confirmed));
         if !lost.is_empty() {
             tracing::warn!(entries = lost.len(), "the database has lost entries, which are stored again");
             self.bundles.store_again(&mut self.store, lease)?;

@@ -33,7 +33,10 @@ impl Message<'_> {
     /// The index alone isn't enough: it is used again if the database has lost entries.
     pub(crate) fn id(&self) -> String {
         let LogLine { index, at, kind, .. } = self.line;
-        format!("msg_{:.32x}", Sha256::digest(format!("{} {index} {} {kind}", self.fleet, at.as_second())))
+        format!(
+            "msg_{:.32}",
+            hex::encode(Sha256::digest(format!("{} {index} {} {kind}", self.fleet, at.as_second())))
+        )
     }
 
     /// One line without control characters.

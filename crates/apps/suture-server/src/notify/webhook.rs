@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::{fmt, iter};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use reqwest::blocking::{Client, ClientBuilder};
 use reqwest::{Certificate, StatusCode, Url, redirect};
 use serde::Deserialize;

@@ -45,6 +45,7 @@ impl Echo {
     }
 }
 
+#[expect(clippy::unused_async_trait_impl, reason = "an echo has nothing to wait for")]
 impl Backend for Echo {
     fn route(&self) -> watch::Receiver<Route> {
         self.route.subscribe()

@@ -60,10 +60,10 @@ fn any_bytes_come_back(location: &str) {
     assert_eq!(store.get(key), Ok(None));
     for value in &values {
         store.put(term, key, value).unwrap();
-        assert!(store.get(key).unwrap().as_ref() == Some(value));
+        assert_eq!(store.get(key).unwrap().as_ref(), Some(value));
     }
     store.append(term, 0, &values, "3\n\n— key\n").unwrap();
-    assert!(store.entries(0, 3).unwrap() == values);
+    assert_eq!(store.entries(0, 3).unwrap(), values);
     assert_eq!(store.checkpoint().unwrap().unwrap(), "3\n\n— key\n");
 }
 
@@ -136,7 +136,7 @@ fn fill_the_disk(location: &str) {
     assert_eq!(lead(&mut store, "a", HOUR), term);
     drop(ballast);
     store.append(term, 1, &more, "3").unwrap();
-    assert!(store.entries(1, 9).unwrap() == more);
+    assert_eq!(store.entries(1, 9).unwrap(), more);
 }
 
 /// Bytes that a database can't compress.

@@ -64,7 +64,7 @@ pub(crate) fn unknown_release(package: &Component, profile: Profile<'_>) -> Opti
 /// What the advisories of its release say about a package. They don't cover a vendor's package of the same name.
 pub(super) fn advised(package: &Component, file: &LoadedFile, lookup: &Lookup<'_>) -> Advised {
     let ecosystem = lookup.profile.osv_ecosystem().filter(|_| file.packager != Some(Packager::Vendor));
-    ecosystem.map(|ecosystem| lookup.advisories.of_package(&ecosystem, package, file)).unwrap_or_default()
+    ecosystem.map_or_default(|ecosystem| lookup.advisories.of_package(&ecosystem, package, file))
 }
 
 /// Judges a package for which this machine has no archive. `unavailable` says why it can't get an update.

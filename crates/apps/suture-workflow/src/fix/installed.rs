@@ -62,7 +62,7 @@ pub fn undo(target: Option<&str>, is_dry: bool, progress: &dyn Progress) -> Resu
         .filter(|path| path.join(BUNDLE).exists())
         .collect();
     all.sort();
-    let pids = target.map(super::selection::chosen).unwrap_or_default();
+    let pids = target.map_or_default(super::selection::chosen);
     let of_pid =
         |pid: &i32| [suture_host::processes::units(*pid), vec![suture_host::software::name(*pid)]].concat();
     let names: Vec<_> = pids.iter().flat_map(of_pid).chain(target.map(str::to_owned)).collect();

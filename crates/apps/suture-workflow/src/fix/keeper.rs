@@ -142,8 +142,7 @@ impl Kept {
     }
 
     fn is_on_in(&self, pid: i32) -> bool {
-        let patches =
-            suture_host::engine::engine().examine(pid).map(|process| process.patches).unwrap_or_default();
+        let patches = suture_host::engine::engine().examine(pid).map_or_default(|process| process.patches);
         patches.iter().any(|(id, state)| self.deltas.contains(id) && *state == PatchState::On)
     }
 
@@ -281,7 +280,7 @@ impl Keeper {
         );
         let mut rule = rule(&file, daemons);
         let audience = Audience::new(daemons.iter().map(|own| own.name.clone()).collect(), only);
-        audience.union(&earlier.as_ref().map(Kept::audience).unwrap_or_default()).write(&mut rule);
+        audience.union(&earlier.as_ref().map_or_default(Kept::audience)).write(&mut rule);
         rule.insert("probation".to_owned(), format!("{}ms", probation.as_millis()).into());
         if !probed.ids.is_empty() {
             write(&probe_file(&bundles().join(&file)), 0o644, serde_json::json!(probed).to_string())?;

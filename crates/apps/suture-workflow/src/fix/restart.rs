@@ -75,7 +75,7 @@ impl Restart {
 impl Request<'_> {
     /// A process that serves no port, such as a login shell, counts only if the user has named it.
     fn planned<'s>(&self, survey: &'s Survey) -> Vec<(&'s Running, Planner<'s>, Restart)> {
-        let (named, mut all) = (self.target.map(chosen).unwrap_or_default(), Vec::new());
+        let (named, mut all) = (self.target.map_or_default(chosen), Vec::new());
         for running @ Running { service, pids, .. } in
             survey.running.iter().filter(|running| !running.in_container)
         {

@@ -230,7 +230,7 @@ pub(super) fn plan_reverts(
 }
 
 fn has_member(pids: &[i32], settings: Option<&Settings>) -> bool {
-    let (stated, running) = (settings.map(Settings::consensus).unwrap_or_default(), software::services(pids));
+    let (stated, running) = (settings.map_or_default(Settings::consensus), software::services(pids));
     let has_groups = settings.is_some_and(|settings| !settings.groups.is_empty());
     daemons::by_name(pids).iter().any(|(name, pids)| {
         stated.get(name).copied().unwrap_or_else(|| has_groups || daemons::is_member(name, pids, &running))
@@ -255,8 +255,7 @@ pub(super) fn revert(patches: &[Protection], progress: &dyn Progress) -> Result<
                 },
             );
             if remains {
-                let cause =
-                    answer.err().map(|failure| format!(": {}", failure.in_one_line())).unwrap_or_default();
+                let cause = answer.err().map_or_default(|failure| format!(": {}", failure.in_one_line()));
                 reason = format!("`suture revert {id:.12} --pid {pid}` has failed{cause}");
             }
             remains
@@ -288,7 +287,7 @@ pub fn reapplied(reverted: &[&str]) -> Vec<String> {
         notes.push("the agent of `suture fix` will apply the patch again, at the latest after a restart; `sudo suture fix --undo` reverts it for good".to_owned());
     }
     for bundle in wants_one(node_state(), &suture_node::bundles_of_machine) {
-        let orders = DepartingNode::read(&node_state()).map(|node| node.obligations).unwrap_or_default();
+        let orders = DepartingNode::read(&node_state()).map_or_default(|node| node.obligations);
         notes.push(match orders.iter().find(|order| order.bundle == bundle.digest) {
             Some(Obligation { rollout, .. }) => format!(
                 "the fleet's agent will apply the patch again; `suture rollout rollback {rollout}` reverts it on all nodes, and `suture rollout skip` on one"

@@ -110,8 +110,7 @@ impl Suture {
             }
             waiting.join().ok()?.ok()
         });
-        read(&output.map(|output| output.stdout).unwrap_or_default())
-            .unwrap_or_else(|| Err(failure.why(&last)))
+        read(&output.map_or_default(|output| output.stdout)).unwrap_or_else(|| Err(failure.why(&last)))
     }
 }
 

@@ -213,7 +213,7 @@ pub(crate) fn vulnerable_code(
     let now: Vec<_> = updates.iter().flat_map(|update| ports(update, build, id)).collect();
     let directory = sources.map_or(FIX_STATE.into(), cache);
     let record = read::<OfBuild>(&file(&directory, build)).remove(id).filter(|own| own.ports == now);
-    VulnerableCode { build: build.to_owned(), classes: record.map(|own| own.classes).unwrap_or_default() }
+    VulnerableCode { build: build.to_owned(), classes: record.map_or_default(|own| own.classes) }
 }
 
 /// Marks the vulnerabilities of a service as not affected whose fix an attempt has shown to change nothing in its file.

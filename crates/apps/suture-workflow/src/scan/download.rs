@@ -98,7 +98,7 @@ impl Download {
             StatusCode::OK => {}
             status => return Err(format!("the server answers {status}").into()),
         }
-        let tag = response.headers().get(ETAG).map(|tag| tag.as_bytes().to_vec()).unwrap_or_default();
+        let tag = response.headers().get(ETAG).map_or_default(|tag| tag.as_bytes().to_vec());
         write(&tag_file, 0o644, "")?;
         suture_os::files::replace(&self.file, |file| {
             io::copy(&mut response.take(ARCHIVE_BYTES_MAX), file)?;

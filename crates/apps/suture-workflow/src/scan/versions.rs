@@ -156,7 +156,7 @@ fn search(file: &LoadedFile, path: &Path, kept: &Path, progress: &dyn Progress) 
     };
     let announce =
         &mut |module: &str| progress.step(&format!("{}: looking for the release of {module}", file.path));
-    let found = Recipe::of_any_cpu(&content).map(|recipe| recipe.identify(announce)).unwrap_or_default();
+    let found = Recipe::of_any_cpu(&content).map_or_default(|recipe| recipe.identify(announce));
     suture_builder::cache::prune(suture_os::files::directory_of(kept), suture_builder::cache::UNUSED_MAX);
     // Without the file, the next scan searches again.
     let _ = write(kept, 0o644, serde_json::json!(found).to_string());

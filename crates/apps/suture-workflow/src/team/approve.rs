@@ -169,8 +169,7 @@ impl Review<'_> {
         }
         let is_refused = !self.judged("")?.refusals.is_empty();
         for delta in if is_refused { Vec::new() } else { self.build_again(sources)?.deltas } {
-            let name =
-                suture_bundle::payload_name(&delta.facts).map(|name| name.to_string()).unwrap_or_default();
+            let name = suture_bundle::payload_name(&delta.facts).map_or_default(|name| name.to_string());
             let products = json!([{ "name": name, "digest": { "sha256": delta.facts.id } }]);
             statements += &self.sign(
                 Kind::Reproduced,

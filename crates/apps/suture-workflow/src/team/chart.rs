@@ -153,7 +153,7 @@ impl Chart {
         format!(
             "helm install suture deploy/chart --namespace {NAMESPACE} --create-namespace --values {}{set}{}",
             quoted(&self.values),
-            self.secrets.as_deref().map(apply).unwrap_or_default()
+            self.secrets.as_deref().map_or_default(apply)
         )
     }
 }

@@ -205,8 +205,7 @@ fn require_unedited() -> Result<(), Failure> {
 /// The `consensus` keys of an earlier `join`, and the answer to one question about the other `unknown` daemons.
 fn answers(mut unknown: Vec<String>, ask: Question<'_>, progress: &dyn Progress) -> BTreeMap<String, bool> {
     let text = files::read_text(Path::new(DEFAULT_SETTINGS), "the settings").unwrap_or_default();
-    let mut answers =
-        suture_agent::Settings::parse(&text).map(|earlier| earlier.consensus()).unwrap_or_default();
+    let mut answers = suture_agent::Settings::parse(&text).map_or_default(|earlier| earlier.consensus());
     unknown.retain(|name| !answers.contains_key(name));
     if unknown.is_empty() {
         return answers;
@@ -230,8 +229,7 @@ fn group_tables(
 ) -> Vec<Table> {
     let name = &daemon.name;
     if groups.is_empty() {
-        let evidence =
-            daemon.libraries.first().map(|library| format!(" (it links {library})")).unwrap_or_default();
+        let evidence = daemon.libraries.first().map_or_default(|library| format!(" (it links {library})"));
         progress.note(&format!("{name} counts as a member of a consensus group{evidence}, but no preset reaches it; its rollouts need a [[group]] in {DEFAULT_SETTINGS} or in their plan. If it runs alone, set `consensus = false` in its [[patch]]"));
     }
     let table = |mut group: Group| {

@@ -136,8 +136,7 @@ impl Member<'_> {
             )
             .help("`suture people add` another first"));
         }
-        let mut signers =
-            first.filter(|(own, _)| **own == amendment).map(|(_, names)| names).unwrap_or_default();
+        let mut signers = first.filter(|(own, _)| **own == amendment).map_or_default(|(_, names)| names);
         if signers.insert(self.name.clone()) {
             self.server.act(Command::Amend(amendment), "")?;
         }

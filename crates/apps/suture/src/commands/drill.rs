@@ -53,7 +53,7 @@ fn list(args: &SiteArgs, console: &Console) -> Result<Exit, Failure> {
     let file = file.flatten();
     let mut rows = Vec::new();
     for scenario in files::scenarios(file.as_ref())? {
-        let lacks = file.as_ref().map(|file| scenario.lacks(&file.target)).unwrap_or_default();
+        let lacks = file.as_ref().map_or_default(|file| scenario.lacks(&file.target));
         let (name, about, irreversible) = (scenario.name, scenario.about, scenario.is_irreversible);
         rows.push(page::Row { name, about, irreversible, lacks, ..page::Row::default() });
     }
@@ -97,7 +97,7 @@ fn report(args: &ReportArgs, console: &Console) -> Result<Exit, Failure> {
     let mut trends = trends(&site::log(&connect(&args.site, console)?.0)?);
     trends.retain(|trend| args.scenario.as_ref().is_none_or(|name| *name == trend.scenario));
     let Some(last) = trends.last().and_then(|trend| trend.drills.last()) else {
-        let of = args.scenario.as_ref().map(|name| format!(" of `{name}`")).unwrap_or_default();
+        let of = args.scenario.as_ref().map_or_default(|name| format!(" of `{name}`"));
         return Err(Failure::usage(format!("the fleet's log has no drill{of}"))
             .with_code("not-found")
             .help("run one with `suture drill run`"));

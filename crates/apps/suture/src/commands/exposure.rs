@@ -110,7 +110,7 @@ fn by_reason(view: &ExposureView, reasons: fn(&VulnerabilityView) -> &BTreeMap<S
 fn summary(page: &mut Page, scan: &ScanSummary) {
     page.heading(&format!("Scanned {}", age(scan.at)));
     for source in &scan.sources {
-        let newest = source.newest.map(|at| format!(", the newest modified {}", age(at))).unwrap_or_default();
+        let newest = source.newest.map_or_default(|at| format!(", the newest modified {}", age(at)));
         let noun = if source.count == 1 { "advisory" } else { "advisories" };
         let text = format!(
             "{}: {} {noun}, fetched {}{newest}",
@@ -214,8 +214,8 @@ fn lines<'a>(processes: impl Iterator<Item = &'a ProcessView>) -> Vec<String> {
     let line = |(why, processes): (&Option<String>, Vec<&ProcessView>)| {
         let places: Vec<_> = processes.iter().map(|process| place(process)).collect();
         let since = processes.iter().filter_map(|process| process.since).min();
-        let since = since.map(|since| format!(" since {since:.0}")).unwrap_or_default();
-        let why = why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        let since = since.map_or_default(|since| format!(" since {since:.0}"));
+        let why = why.as_ref().map_or_default(|why| format!(": {why}"));
         format!("{}{since}{why}", listed(&places, NODES_MAX))
     };
     by_reason.into_iter().map(line).collect()

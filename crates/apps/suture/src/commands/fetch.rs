@@ -47,7 +47,7 @@ pub(super) fn run(args: &FetchArgs, act: &Act, console: &Console) -> Result<Exit
 
 /// The URL without credentials, query and fragment, which may be secret.
 fn redacted_url(url: &Url) -> String {
-    let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+    let port = url.port().map_or_default(|port| format!(":{port}"));
     format!("{}://{}{port}{}", url.scheme(), url.host_str().unwrap_or_default(), url.path())
 }
 

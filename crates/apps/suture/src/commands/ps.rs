@@ -174,6 +174,6 @@ fn can_be_patched(lacks: &[&str]) -> String {
 /// Formats a Unix time in the local zone, with its offset.
 fn local_time(unix_s: u64) -> String {
     let time = i64::try_from(unix_s).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
-    let zoned = time.map(|time| time.to_zoned(jiff::tz::TimeZone::system()));
+    let zoned = time.map(|time| time.to_zoned_datetime(jiff::tz::TimeZone::system()));
     zoned.map_or_else(|| unix_s.to_string(), |time| time.strftime("%F %T%:z").to_string())
 }

@@ -134,7 +134,7 @@ fn kind(args: &SignArgs) -> Result<Kind, Failure> {
 fn target(path: &Path, kind: Kind, args: &SignArgs) -> Result<Target, Failure> {
     let content = files::read(path, "the file")?;
     let is_bundle = begins_like_a_bundle(&content);
-    let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    let name = path.file_name().map_or_default(|name| name.to_string_lossy().into_owned());
     let statements = StatementFile::of(path, args.statements.as_deref());
     if !matches!(kind, Kind::Refused | Kind::Withdrawn)
         && (is_bundle || names_bundle(&name) || is_of_bundle(&statements)?)
@@ -163,7 +163,7 @@ fn is_of_bundle(statements: &StatementFile) -> Result<bool, Failure> {
     let mut found = false;
     statements.each(|envelope| {
         let statement = envelope.and_then(|envelope| Statement::parse(&envelope.payload).ok());
-        let subjects = statement.map(|statement| statement.subjects).unwrap_or_default();
+        let subjects = statement.map_or_default(|statement| statement.subjects);
         found |= subjects.iter().any(|subject| names_bundle(&subject.name));
     })?;
     Ok(found)

@@ -139,7 +139,7 @@ fn sweep_text(sweep: &Sweep, nodes: Option<u32>, look: &Look) -> String {
     for (seed, violation) in &sweep.failures {
         page.prose(INDENT, &format!("seed {seed}:"), Tone::Bad, &violation.to_string());
     }
-    let size = nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
+    let size = nodes.map_or_default(|nodes| format!(" --nodes {nodes}"));
     page.gap();
     page.line(&format!("`suture sim --seed {first}{size}` shows what happened"));
     page.finish()

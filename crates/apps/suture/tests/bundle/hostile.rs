@@ -25,7 +25,7 @@ fn changed(here: &Path, change: impl Fn(&mut Vec<u8>)) -> String {
     ] {
         let output = run(here, &[command.as_slice(), &["bad.bundle"]].concat());
         assert_eq!(output.status.code(), Some(5), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-        assert!(output.stdout.is_empty());
+        assert_eq!(output.stdout, [] as [u8; 0]);
     }
     without_offset(&transcript(here, &["bundle", "verify", "bad.bundle"]))
 }

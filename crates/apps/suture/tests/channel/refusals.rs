@@ -13,7 +13,7 @@ fn refused(fixture: &Fixture, more: &[&str], words: &str) {
     assert!(outcome.stderr.contains(words), "{}", outcome.stderr);
     let document = fixture.fetch(&[more, &["--json"]].concat()).json();
     assert_eq!((&document["schema"], &document["error"]["exit"]), (&1.into(), &5.into()));
-    assert!(!document["error"]["help"].as_str().unwrap().is_empty());
+    assert_ne!(document["error"]["help"].as_str().unwrap(), "");
 }
 
 /// The first file of the channel's targets whose name has this end.

@@ -57,7 +57,7 @@ fn messages_point_to_topics_that_exist() {
     }
     assert!(topics.contains("policy-format"), "{topics:?}");
     for topic in topics {
-        assert!(!printed(&["help", &topic]).is_empty());
+        assert_ne!(printed(&["help", &topic]), "");
     }
 }
 

@@ -104,7 +104,7 @@ fn restores_while_it_runs(name: &str, settings: &str, lose: impl Fn(&Fleet)) {
     let mut restore = fleet.command(&["server", "restore", "-", "--replace", SETTINGS]);
     let output = restore.stdin(File::open(&saved).unwrap()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    let nodes = || fleet.client.fleet(&fleet.credentials()).map(|view| view.nodes).unwrap_or_default();
+    let nodes = || fleet.client.fleet(&fleet.credentials()).map_or_default(|view| view.nodes);
     until("the restored node", nodes, |nodes| nodes.iter().any(|node| node.node.name == "first"));
     fleet.invite("later");
 }

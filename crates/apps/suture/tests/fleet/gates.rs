@@ -48,7 +48,7 @@ fn a_query_holds_a_rollout_until_it_passes_and_an_operator_resumes() {
     };
     let gate = "[[gate]]\nname = 'queue'\npromql = 'queue{node=~\"$canary\"}'\nmax = 5\naction = 'hold'";
     fleet.roll_out("fix", &format!("{QUICK}{gate}"));
-    assert!(fleet.await_blocker("fix", "finds no series").alarms.is_empty());
+    assert_eq!(fleet.await_blocker("fix", "finds no series").alarms, [] as [String; 0]);
     publish(7);
     fleet.await_blocker("fix", "is 7, and must be at most 5");
     publish(3);

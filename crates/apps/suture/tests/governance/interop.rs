@@ -7,7 +7,7 @@ use serde_json::Value;
 use suture_test_support::python;
 
 const FOREIGN: &str = include_str!("../trust/foreign.py");
-const PACKAGES: [&str; 3] = ["securesystemslib==1.3.1", "cryptography==46.0.3", "in-toto-attestation==0.9.3"];
+const PACKAGES: [&str; 3] = ["securesystemslib==1.6.0", "cryptography==51.0.1", "in-toto-attestation==0.9.3"];
 
 /// Returns their result for each line of `file`.
 pub(crate) fn foreign(here: &Path, file: &str, key: &str) -> Vec<Value> {

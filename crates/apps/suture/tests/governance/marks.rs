@@ -170,7 +170,7 @@ fn reproduction_detects_an_edited_report() {
     C.write(&here, "author");
     C.build(&here, "author", "fix", &[]);
     let mut delta = format::read(&fs::read(here.join("fix.delta")).unwrap()).unwrap();
-    assert!(!delta.meta.report.critical.is_empty());
+    assert_ne!(delta.meta.report.critical, [] as [suture_delta::report::CriticalPath; 0]);
     delta.meta.report.critical.clear();
     assert!(delta.meta.schema >= 4, "what was followed is told");
     let edited = format::write(&delta).unwrap();

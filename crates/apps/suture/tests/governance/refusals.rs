@@ -90,7 +90,7 @@ impl Ready {
         assert_eq!(output.status.code(), Some(5), "{answer}");
         let why = answer["error"]["why"].as_str().unwrap();
         assert!(why.contains(reason), "{reason}: {why}");
-        assert!(!answer["error"]["help"].as_str().unwrap().is_empty());
+        assert_ne!(answer["error"]["help"].as_str().unwrap(), "");
         let processes = patch::json(&self.here, 0, &["ps", "--pid", &pid]);
         let patches = &processes["processes"][0]["patches"];
         assert!(patches.as_array().is_none_or(Vec::is_empty), "{patches}");

@@ -91,7 +91,7 @@ fn a_refusal_blocks_under_a_pack_without_refusal_rules() {
 #[test]
 fn a_refusal_reaches_the_nodes_that_have_the_bundle() {
     let here = published("refused-later");
-    assert!(at_the_node(&here, &[]).is_empty());
+    assert_eq!(at_the_node(&here, &[]), [] as [String; 0]);
     refuse(&here);
     // Other new statements are published with it.
     sign(&here, "fix.bundle", "art", "author", &["--comment", "looks good to me"]);
@@ -106,7 +106,7 @@ fn a_refusal_reaches_the_nodes_that_have_the_bundle() {
     add(&here, &[]);
     assert_eq!(run(&here, &line).status.code(), Some(5));
     publish(&here, "cora", &[]).unwrap();
-    assert!(at_the_node(&here, &[]).is_empty());
+    assert_eq!(at_the_node(&here, &[]), [] as [String; 0]);
 }
 
 /// Untrusted signers who fill the statements file do not keep a refusal from the channel, nor from
@@ -142,7 +142,7 @@ fn a_refusal_that_does_not_count_opens_no_way_past_the_policy() {
     let line = ["channel", "publish", "channel", "--key", "team", "--trust", "trust"];
     assert_eq!(run(&here, &line).status.code(), Some(5));
     publish(&here, "cora", &[]).unwrap();
-    assert!(at_the_node(&here, &[]).is_empty());
+    assert_eq!(at_the_node(&here, &[]), [] as [String; 0]);
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn a_refusal_reaches_the_recipients_of_an_embargo() {
     let sealed = ["--embargo-until", LATER, "--to-file", "node.pub"];
     add(&here, &sealed);
     publish(&here, "cora", &[]).unwrap();
-    assert!(at_the_node(&here, &["--identity", "node"]).is_empty());
+    assert_eq!(at_the_node(&here, &["--identity", "node"]), [] as [String; 0]);
     refuse(&here);
     add(&here, &[&sealed[..], &["--to-file", "rob.pub"]].concat());
     let why = publish(&here, "cora", &[]).unwrap_err();
@@ -239,7 +239,7 @@ fn a_removed_bundle_is_public_until_the_next_publication() {
     let told = String::from_utf8(output.stdout).unwrap();
     assert!(told.contains("public until the next `suture channel publish`"), "{told}");
     assert!(shown().contains("\"state\":\"goes\""), "{}", shown());
-    assert!(at_the_node(&here, &[]).is_empty());
+    assert_eq!(at_the_node(&here, &[]), [] as [String; 0]);
     publish(&here, "cora", &[]).unwrap();
     assert!(!shown().contains("fix.bundle"), "{}", shown());
     let url = format!("file://{}/channel/public", here.display());

@@ -18,7 +18,7 @@ fn rows(here: &Path, exit: i32) -> [(String, Vec<String>); 2] {
     let rows = told["checks"].as_array().unwrap();
     ["statements", "policy"].map(|name| {
         let row = rows.iter().find(|row| row["check"] == name).unwrap_or_else(|| panic!("{told}"));
-        let details = row["details"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let details = row["details"].as_array().map_or_default(Vec::as_slice);
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         (text(&row["state"]), details.iter().map(text).collect())
     })
@@ -139,5 +139,5 @@ fn the_environment_names_a_trust_directory() {
     assert_eq!(asked("nowhere").status.code(), Some(2));
     let unasked = run(&here, &["bundle", "verify", "fix.bundle"]);
     assert_eq!(unasked.status.code(), Some(0));
-    assert!(String::from_utf8(unasked.stdout).unwrap().matches("not checked").count() == 2);
+    assert_eq!(String::from_utf8(unasked.stdout).unwrap().matches("not checked").count(), 2);
 }

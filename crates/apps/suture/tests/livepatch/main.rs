@@ -290,7 +290,7 @@ fn the_file_on_disk_is_never_written() {
     assert!(!asks_three(&mut other), "a process that maps the same file keeps its code");
     assert!(!asks_three(&mut pair.start()), "so does one that starts now");
     assert_eq!(pair.operate(&["revert"], &target, &[]).outcome(), "done");
-    assert!(before == state());
+    assert_eq!(before, state());
 }
 
 /// The build in memory counts, even if another now has its path.

@@ -8,7 +8,7 @@ use suture_test_support::python;
 
 use crate::support::LogFixture;
 
-const PACKAGES: [&str; 2] = ["cryptography==46.0.3", "rfc8785==0.1.4"];
+const PACKAGES: [&str; 2] = ["cryptography==51.0.1", "rfc8785==0.1.4"];
 
 fn auditor(place: &LogFixture, arguments: &[&str]) -> Output {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/log/auditor.py");

@@ -8,7 +8,7 @@ use suture_test_support::python;
 
 use crate::fixture::{BUNDLE, Fixture};
 
-const PACKAGES: [&str; 3] = ["securesystemslib==1.3.1", "cryptography==46.0.3", "in-toto-attestation==0.9.3"];
+const PACKAGES: [&str; 3] = ["securesystemslib==1.6.0", "cryptography==51.0.1", "in-toto-attestation==0.9.3"];
 const SCRIPT: &str = include_str!("foreign.py");
 
 fn foreign(fixture: &Fixture, arguments: &[&str]) -> Value {

@@ -152,8 +152,8 @@ impl Model for Group {
         for (member, process) in state.processes.into_iter().enumerate() {
             let view = self.world().view(process);
             let named = 1 + state.called_off.trailing_ones() as usize;
-            for point in 0..self.bounds.points.len().min(named) {
-                let changes = (0..REQUESTS.len()).filter(|kind| view.after[point][*kind] != process.node);
+            for (point, after) in view.after.iter().enumerate().take(self.bounds.points.len().min(named)) {
+                let changes = (0..REQUESTS.len()).filter(|kind| after[*kind] != process.node);
                 steps.extend(changes.map(|kind| Step::Request { member, point, kind }));
             }
             if member < self.bounds.unsteady {

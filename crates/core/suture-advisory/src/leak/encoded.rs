@@ -51,7 +51,7 @@ fn decoded(run: &[u8]) -> Vec<String> {
 
 fn hexadecimal(digits: &[u8]) -> Vec<u8> {
     let value = |digit: u8| char::from(digit).to_digit(16).unwrap_or_default() as u8;
-    let pairs = digits.chunks_exact(2);
+    let pairs = digits.as_chunks::<2>().0.iter();
     pairs.map(|pair| pair.iter().fold(0, |byte: u8, digit| byte << 4 | value(*digit))).collect()
 }
 

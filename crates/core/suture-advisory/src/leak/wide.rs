@@ -37,7 +37,7 @@ fn looks_like_utf16(bytes: &[u8], letter: fn([u8; 2]) -> u16) -> bool {
 }
 
 fn pairs(bytes: &[u8]) -> impl Iterator<Item = [u8; 2]> {
-    bytes.chunks_exact(2).filter_map(|pair| pair.try_into().ok())
+    bytes.as_chunks::<2>().0.iter().copied()
 }
 
 /// ASCII text in letters of two or four bytes, wherever it begins.

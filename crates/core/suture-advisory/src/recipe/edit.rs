@@ -39,7 +39,7 @@ impl Edit {
     /// The edited content, or why the place can't be found.
     pub fn apply(&self, text: &str) -> Result<String, String> {
         let [before, after] = [&self.before, &self.after]
-            .map(|lines| lines.as_ref().map(|lines| format!("{}\n", lines.trim_end())).unwrap_or_default());
+            .map(|lines| lines.as_ref().map_or_default(|lines| format!("{}\n", lines.trim_end())));
         let ending = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
         let text = [text, ending].concat();
         let Some(first) = self.find.first() else { return Ok(text + &after) };

@@ -45,7 +45,7 @@ pub(crate) fn check_schema(schema: &str, documents: &[String]) {
     // Tests of the command line use this file too.
     let crates = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let schema = format!("{crates}/core/suture-advisory/tests/schema/{schema}.schema.json");
-    let program = foreign("pypi", &["check-jsonschema==0.33.3"]).join("bin/check-jsonschema");
+    let program = foreign("pypi", &["check-jsonschema==0.40.0"]).join("bin/check-jsonschema");
     pipe(Command::new(program).args(["--schemafile", &schema]).args(files), "");
     std::fs::remove_dir_all(directory).unwrap();
 }

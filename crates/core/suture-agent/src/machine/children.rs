@@ -82,7 +82,7 @@ impl Agent {
         if parent.and_then(|parent| parent.order).is_some_and(|order| self.orders.contains_key(&order)) {
             return;
         }
-        let mut suspects = parent.map(|parent| self.suspects(parent)).unwrap_or_default();
+        let mut suspects = parent.map_or_default(|parent| self.suspects(parent));
         suspects.retain(|(_, since)| *since <= born);
         let name = parent.map(|parent| format!("a child of {} ({})", parent.process.name, child.parent));
         let account = parent.map_or(Account::of(child.user), TrackedProcess::account);

@@ -59,7 +59,7 @@ impl<'a> View<'a> {
     pub(super) fn promised(self) -> Option<&'a Terms> {
         let arming = &self.assigned.arming;
         let open = arming.open.as_ref().filter(|open| !open.activation.decided_by.is_group())?;
-        Some(open).filter(|_| arming.decided().is_some() || self.called_off().is_none())
+        (arming.decided().is_some() || self.called_off().is_none()).then_some(open)
     }
 
     /// The point that the server says is off. Once it has named one, all earlier ones are off too.

@@ -127,7 +127,7 @@ pub(super) fn server(
     }
     let start = file.server.as_ref().map_or(0, |table| table.span().start);
     let wrong = |what: &str| Err((start, what.to_owned()));
-    let table = file.server.clone().map(toml::Spanned::into_inner).unwrap_or_default();
+    let table = file.server.clone().map_or_default(toml::Spanned::into_inner);
     let urls = if options.urls.is_empty() { table.urls } else { options.urls.clone() };
     if urls.is_empty() {
         return wrong("the server has no address: give --server, or `urls` in [server]");

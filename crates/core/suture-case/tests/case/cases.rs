@@ -204,6 +204,6 @@ fn errors_have_a_position() {
         let error = Case::parse(&text).unwrap_err();
         assert!(error.what.contains(expected), "{expected}: {error}");
         assert_eq!((error.line, error.column), (line, column), "{error}");
-        assert!(!error.help.is_empty());
+        assert_ne!(error.help, "");
     }
 }

@@ -180,7 +180,7 @@ fn independence_is_of_another_team() {
 fn selections_are_valid_by_the_published_schema() {
     let tables = built_in().unwrap();
     let schema = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/schema/SelectionList_2_0_0.schema.json");
-    let check = foreign("pypi", &["check-jsonschema==0.39.0"]).join("bin/check-jsonschema");
+    let check = foreign("pypi", &["check-jsonschema==0.40.0"]).join("bin/check-jsonschema");
     let directory = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("selections");
     std::fs::create_dir_all(&directory).unwrap();
     let mut lists = Vec::new();

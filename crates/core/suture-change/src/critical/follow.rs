@@ -37,7 +37,7 @@ pub trait Sources {
 impl Sources for Option<&DebugInfo<'_>> {
     fn files_at(&self, address: u64) -> Vec<String> {
         let function = self.and_then(|debug| debug.function_at(address));
-        function.map(|function| function.source_files()).unwrap_or_default()
+        function.map_or_default(|function| function.source_files())
     }
 
     fn copies(&self, starts: &[Start], is_wanted: &dyn Fn(&FunctionInfo) -> bool) -> Option<Inlined> {

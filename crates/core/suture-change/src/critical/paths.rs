@@ -30,7 +30,7 @@ pub fn critical_paths(graph: &CallGraph<'_>, marked: &Marked<'_>, starts: &[Star
                 let Pattern { mark, text, .. } = pattern;
                 CriticalPath {
                     function: name(function),
-                    marked: far.map(name).unwrap_or_default(),
+                    marked: far.map_or_default(name),
                     mark: mark.clone(),
                     pattern: text.clone(),
                     path: way.into_iter().map(name).collect(),

@@ -262,7 +262,7 @@ impl<'p> Trace<'_, 'p> {
             };
             self.effects.is_cut |= known.as_ref().map_or(declared != target, |own| own.is_cut)
                 && self.flow.operands[arguments].iter().skip((opcode != INVOKESTATIC).into()).any(is_passed);
-            let mut writes = known.as_ref().map(|effects| effects.writes.clone()).unwrap_or_default();
+            let mut writes = known.as_ref().map_or_default(|effects| effects.writes.clone());
             if known.is_none() || method.name == CONSTRUCTOR && self.is_fresh(arguments) {
                 let slot = idioms::changed_argument(opcode, method).filter(|_| method.owner != names::OBJECT);
                 writes.extend(slot.map(|slot| (Root::Parameter(slot), None)));

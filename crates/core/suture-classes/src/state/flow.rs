@@ -184,7 +184,7 @@ impl<'c> Flow<'c> {
 
     /// The same for one operand of an instruction.
     pub(super) fn operand(&self, place: usize, slot: usize) -> Vec<usize> {
-        self.operands[place].get(slot).map(|sources| self.producers(sources)).unwrap_or_default()
+        self.operands[place].get(slot).map_or_default(|sources| self.producers(sources))
     }
 
     /// The nodes that the last operand of an instruction is computed from, with the branches that choose among them.

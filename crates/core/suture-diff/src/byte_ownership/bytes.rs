@@ -30,7 +30,7 @@ pub(super) fn compare<'d>(
         let key = (piece.section, piece.label);
         let is_ignored =
             (same.ignored)(piece.section) || piece.label.is_some_and(|label| (same.ignored)(label));
-        let olds = known.get(&key).map(Vec::as_slice).unwrap_or_default();
+        let olds = known.get(&key).map_or_default(Vec::as_slice);
         // A new label has a meaning only for new code, which is refused if it refers to it.
         let is_new = piece.label.is_some() && olds.is_empty();
         if is_ignored || is_new || (!piece.is_exact && used(same.new, piece) == 0) {

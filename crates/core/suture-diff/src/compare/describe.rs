@@ -124,7 +124,7 @@ fn place_of_rust_type(same: &Same<'_, '_, '_>, changed: &[Changed], name: &str) 
     let mut own: Vec<_> = own_functions(side).filter_map(|id| Some((rank(id)?, id))).collect();
     own.sort_unstable();
     let uses = |id: &EntityId| {
-        let types = debug.uses(side.entity(*id).address).map(|uses| uses.types).unwrap_or_default();
+        let types = debug.uses(side.entity(*id).address).map_or_default(|uses| uses.types);
         types.iter().any(|used| debug.known_type_name(*used).is_ok_and(|used| used.contains(path)))
     };
     let changed = || changed.iter().map(|(_, new, _)| *new);

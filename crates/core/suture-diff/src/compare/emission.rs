@@ -138,7 +138,7 @@ fn inconsistent(invalid: &Invalid) -> Refusal {
         &format!("the tables of the builds contradict each other: {invalid}"),
         "make both builds again; if it stays so, suture has a defect that should be reported",
     );
-    Refusal { symbol: invalid.place.name().map(names::demangle).unwrap_or_default(), ..refusal }
+    Refusal { symbol: invalid.place.name().map_or_default(names::demangle), ..refusal }
 }
 
 /// Functions of the new build that are to run in the process around an operation.
@@ -172,7 +172,7 @@ fn build_ref(build: &Build<'_>, name: &str) -> BuildRef {
     const PT_LOAD: u32 = 1;
     let loaded = || build.segments().iter().filter(|segment| segment.kind == PT_LOAD);
     BuildRef {
-        build_id: build.build_id().map(hex::encode).unwrap_or_default(),
+        build_id: build.build_id().map_or_default(hex::encode),
         name: name.to_owned(),
         kind: match build.kind() {
             ElfKind::Executable => model::BuildKind::Executable,

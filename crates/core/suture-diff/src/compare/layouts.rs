@@ -230,7 +230,7 @@ impl Layouts {
         } else if reason.is_some() {
             help += "; it can't be called compatible, for its size or the place of a member changes";
         }
-        let holder = holder.map(|holder| format!(" ({holder})")).unwrap_or_default();
+        let holder = holder.map_or_default(|holder| format!(" ({holder})"));
         self.refusals.push(Refusal {
             code: RefusalCode::TypeLayoutChanged,
             symbol: name.clone(),

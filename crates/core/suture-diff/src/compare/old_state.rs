@@ -129,7 +129,7 @@ pub(super) fn compare(
         // The patcher doesn't see the frames of a suspended coroutine.
         let unseen = trail.loops.keys().copied().find(|function| suspending.contains(function));
         let holders = trail.readable(&old).filter(|_| stale.is_none() && unseen.is_none());
-        let (loops, holders) = holders.map(|holders| (trail.code(&old), holders)).unwrap_or_default();
+        let (loops, holders) = holders.map_or_default(|holders| (trail.code(&old), holders));
         let stale = trail
             .on_demand
             .take()

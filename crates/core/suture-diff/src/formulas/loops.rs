@@ -149,7 +149,7 @@ impl<C: Code> Formulas<C> {
         addressing.get_or_insert_with(|| {
             let (mut found, mut open) = (BTreeSet::new(), Vec::new());
             for (at, instruction) in code.instructions().iter().enumerate() {
-                let mut pointers = code.copied(at).map(Vec::from).unwrap_or_default();
+                let mut pointers = code.copied(at).map_or_default(Vec::from);
                 if uses_memory(instruction) && code.slot(at).is_none() {
                     pointers.extend(instruction.pointers());
                 }

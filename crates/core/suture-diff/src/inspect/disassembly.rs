@@ -191,8 +191,7 @@ fn side_by_side(text: &mut Page, function: &FunctionCode) {
             Some(Change::Removed) => ("<", Tone::Bad, Tone::Plain),
             Some(Change::Added) => (">", Tone::Plain, Tone::Good),
         };
-        let shown =
-            |line: &Option<Line>, places| line.as_ref().map(|line| line.text(places)).unwrap_or_default();
+        let shown = |line: &Option<Line>, places| line.as_ref().map_or_default(|line| line.text(places));
         let left = cut(&shown(old, old_places), column);
         let right = cut(&shown(new, new_places), new_column);
         let space = " ".repeat(column - left.chars().count());

@@ -71,8 +71,7 @@ type Places = Vec<(usize, Declared)>;
 
 /// Whether two variables of one name are known to be of different files.
 fn are_apart(x: &Places, y: &Places) -> bool {
-    let unit =
-        |places: &Places| places.first().map(|(_, declared)| declared.unit.clone()).unwrap_or_default();
+    let unit = |places: &Places| places.first().map_or_default(|(_, declared)| declared.unit.clone());
     let (was, is) = (unit(x), unit(y));
     !was.is_empty() && !is.is_empty() && was != is
 }

@@ -325,8 +325,7 @@ fn is_environment(name: &str) -> bool {
 
 /// Whether a variant has got the name that another had. One may have a new name.
 fn trade_places(old: &[Variant], new: &[Variant]) -> bool {
-    let name =
-        |variant: &Variant| variant.members.first().map(|member| member.name.clone()).unwrap_or_default();
+    let name = |variant: &Variant| variant.members.first().map_or_default(|member| member.name.clone());
     let others =
         |at: usize, wanted: &str| old.iter().enumerate().any(|(was, v)| was != at && name(v) == wanted);
     new.iter().enumerate().any(|(at, variant)| {

@@ -35,7 +35,7 @@ impl Unnamed {
     ) -> Result<Option<(String, String)>, DebugError> {
         let (Some(news), Some(olds)) = (values(new, id)?, self.old.get(unit)) else { return Ok(None) };
         let traded = news.iter().find_map(|one| traded(one, &news, olds));
-        let first = news.first().map(|(name, _)| name.as_str()).unwrap_or_default();
+        let first = news.first().map_or_default(|(name, _)| name.as_str());
         Ok(traded.map(|description| (format!("enum {{ {first}, … }}"), description)))
     }
 }

@@ -224,7 +224,7 @@ fn an_ordinary_fix_touches_what_it_did() {
         let report = report(&OPTIONS, before, &after, &rest);
         assert_eq!(report.changed.iter().map(|changed| changed.name.as_str()).collect::<Vec<_>>(), ["fixed"]);
         assert_eq!((paths(&report), readers(&report)), (vec![], vec![]));
-        assert!(report.unseen().is_empty());
+        assert_eq!(report.unseen(), [] as [String; 0]);
     }
 }
 
@@ -297,7 +297,7 @@ fn a_clone_has_the_marks_of_its_original() {
     let rest = "int main(int c, char **v) { (void)v; return hello(c); }\n";
     let found = report(&OPTIONS, before, &before.replace("\"x\"", "\"y\""), rest);
     assert!(found.critical[0].marked.starts_with("validate."), "no clone was made: {found:?}");
-    assert!(found.unmatched.is_empty());
+    assert_eq!(found.unmatched, [] as [suture_delta::report::Unmatched; 0]);
 }
 
 #[test]
@@ -329,7 +329,7 @@ fn a_file_marks_what_is_written_in_it() {
     let marks = "[critical]\nfiles = [\"consensus/*\"]\n";
     let report = compared(&program("1"), &program("2"), marks, &[]).report;
     assert_eq!(paths(&report), [("hello", "decide", "hello decide".to_owned(), None)]);
-    assert!(report.unmatched.is_empty());
+    assert_eq!(report.unmatched, [] as [suture_delta::report::Unmatched; 0]);
 }
 
 /// Without debug information, the functions inlined into the data's users are unknown.

@@ -146,7 +146,7 @@ fn a_chain_must_run_before_and_after_the_steps() {
     assert_eq!(marks(&report), [Passed, Passed, Failed, Failed, Passed]);
     let mut site = Invented { halts_at: Some(0), ..Invented::default() };
     assert_eq!(marks(&site.drill(&[ROLL_OUT], expect))[..2], [Failed, Skipped]);
-    assert!(site.done.is_empty());
+    assert_eq!(site.done, [] as [String; 0]);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn a_scenario_that_needs_more_than_the_target_has_does_nothing() {
     let report = site.run_file(BUILT_IN.iter().find(|(name, _)| *name == "partition").unwrap().1);
     assert_eq!((report.outcome, report.score), (Outcome::NotApplicable, 0));
     assert_eq!(report.lacks, ["faults.partition", "plans.held"]);
-    assert!(site.done.is_empty());
+    assert_eq!(site.done, [] as [String; 0]);
 }
 
 #[test]

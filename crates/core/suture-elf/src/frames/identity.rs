@@ -88,11 +88,9 @@ impl<'d> Frames<'d> {
         Ok(Rules {
             offset: fde.start.wrapping_sub(start),
             len: fde.len,
-            common: cie
-                .map(|c| (c.code_align, c.data_align, c.return_register, c.signal))
-                .unwrap_or_default(),
+            common: cie.map_or_default(|c| (c.code_align, c.data_align, c.return_register, c.signal)),
             has_personality: personality.is_some(),
-            initial: cie.map(|cie| cie.instructions).unwrap_or_default(),
+            initial: cie.map_or_default(|cie| cie.instructions),
             instructions: self.instructions(fde)?,
             table,
         })

@@ -142,7 +142,7 @@ impl AddressMap {
                     .is_some_and(|symbols| super::symbols(&symbols).eq(super::symbols(wanted.data)));
             }
             kind if kind == SHT_RELA.0 => self.loader_relocations(section.data),
-            kind if kind == SHT_DYNAMIC.0 => self.words(section.data, &|_| true),
+            kind if kind == SHT_DYNAMIC.0 => Some(self.words(section.data, &|_| true)),
             _ if section.is_writable() => self.data(twin, section, wanted.size),
             // Other sections must not refer to moved data.
             _ => {
@@ -213,7 +213,7 @@ impl AddressMap {
                     .iter()
                     .any(|relocation| relocation.kind == R_X86_64_64.0)
         };
-        let words = self.words(section.data, &is_address)?;
+        let words = self.words(section.data, &is_address);
         let mut moved = vec![0; usize::try_from(size).ok()?];
         let begin = self.of(section.address);
         for (address, byte) in (section.address..).zip(words) {
@@ -229,15 +229,15 @@ impl AddressMap {
     }
 
     /// Translates the words of `data` that are addresses.
-    fn words(&self, data: &[u8], is_address: &dyn Fn(u64) -> bool) -> Option<Vec<u8>> {
+    fn words(&self, data: &[u8], is_address: &dyn Fn(u64) -> bool) -> Vec<u8> {
         let mut words = data.to_vec();
-        for (offset, word) in (0..).step_by(8).zip(words.chunks_exact_mut(8)) {
-            let value = u64::from_le_bytes(word.try_into().ok()?);
+        for (offset, word) in (0..).step_by(8).zip(words.as_chunks_mut::<8>().0) {
+            let value = u64::from_le_bytes(*word);
             if is_address(offset) && self.image.contains(&value) {
-                word.copy_from_slice(&self.of(value).to_le_bytes());
+                *word = self.of(value).to_le_bytes();
             }
         }
-        Some(words)
+        words
     }
 
     /// Dynamic symbols at their new places.

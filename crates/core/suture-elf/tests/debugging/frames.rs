@@ -183,7 +183,7 @@ fn read_all(bytes: &[u8]) {
     let Ok(frames) = Frames::parse(&build) else { return };
     for fde in frames.fdes() {
         if let Ok(identity) = frames.identity(&build, fde.start, fde.end()) {
-            assert!(!identity.rules.is_empty());
+            assert_ne!(identity.rules, [] as [suture_elf::frames::Rules<'_>; 0]);
         }
         if let Ok(Some(table)) = frames.table(&build, fde) {
             table.call_sites();

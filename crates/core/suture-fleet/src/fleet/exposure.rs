@@ -27,7 +27,7 @@ impl Fleet {
     /// Where the vulnerability with this id, alias, case, proposal, rollout or bundle is open. Without a name, all.
     pub fn exposure(&self, name: Option<&str>) -> Result<ExposureView, ApiError> {
         let (name, last, bundled) = (name.map(str::trim), self.scans.last.as_ref(), self.vulnerabilities());
-        let verdicts = last.map(|last| Verdicts::of(self, &last.scan, &bundled)).unwrap_or_default();
+        let verdicts = last.map_or_default(|last| Verdicts::of(self, &last.scan, &bundled));
         let mut views = self.unscanned(name, &bundled, &verdicts);
         let mut workloads = Workloads::default();
         for view in &mut views {

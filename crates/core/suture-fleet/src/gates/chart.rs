@@ -39,7 +39,13 @@ impl Chart {
             return;
         }
         if self.bins.len() >= POINTS_MAX {
-            self.bins = self.bins.chunks_exact(2).map(|two| (two[0].0, merged(two[0].1, two[1].1))).collect();
+            self.bins = self
+                .bins
+                .as_chunks::<2>()
+                .0
+                .iter()
+                .map(|two| (two[0].0, merged(two[0].1, two[1].1)))
+                .collect();
             self.halvings = self.halvings.saturating_add(1);
         }
         self.bins.push((at, lines));

@@ -73,10 +73,7 @@ impl PlanFile {
 
 fn misspelt<'a>(text: &str, name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let nearest = suture_text::nearest(name, known.into_iter().filter(|other| !other.is_empty()));
-    format!(
-        "{text} `{name}`{}",
-        nearest.map(|other| format!("; the nearest is `{other}`")).unwrap_or_default()
-    )
+    format!("{text} `{name}`{}", nearest.map_or_default(|other| format!("; the nearest is `{other}`")))
 }
 
 impl<'a> Survey<'a> {

@@ -123,7 +123,7 @@ impl Replay {
             _ => return,
         }
         let (touched, spared) = self.nodes.touched_and_spared();
-        let cause = self.decisions.last().map(|decision| decision.line.text.clone()).unwrap_or_default();
+        let cause = self.decisions.last().map_or_default(|decision| decision.line.text.clone());
         let noticed_after_ms = self.nodes.first_order.map(|first| between(first, at));
         self.prevented.push(Prevention { at, cause, touched, spared, noticed_after_ms, rollback_ms: None });
     }

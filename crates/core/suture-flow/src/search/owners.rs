@@ -60,9 +60,7 @@ impl<'d, P: Program<'d>> Search<'_, P> {
                 let outer = program.body(maker);
                 // The next call gives a closure the elements of its container.
                 let owners = match outer.all(Action::Call).find(|call| *call > made) {
-                    call if is_passed => {
-                        call.map(|call| containers(&outer, call, PASSED[0])).unwrap_or_default()
-                    }
+                    call if is_passed => call.map_or_default(|call| containers(&outer, call, PASSED[0])),
                     _ => Vec::from_iter(
                         body.steps[at].offset().and_then(|offset| captured(&outer, made, offset)),
                     ),

@@ -260,12 +260,12 @@ mod tests {
         let fixed = [0x64, 0x4c, 0x8b, 0x34, 0x25, 0xf8, 0xff, 0xff, 0xff];
         let movable = [0x49, 0xc7, 0xc6, 0xf8, 0xff, 0xff, 0xff, 0x90, 0x64, 0x4d, 0x8b, 0x36];
         assert_eq!(thread_offsets(&[&fixed[..], &movable].concat()), [5, 12]);
-        assert!(thread_offsets(&movable[..8]).is_empty());
+        assert_eq!(thread_offsets(&movable[..8]), [] as [usize; 0]);
     }
 
     #[test]
     fn a_jump_backwards_is_no_loop_unless_it_comes_again() {
-        assert!(flow(&[0x90, 0xeb, 0x01, 0xc3, 0x90, 0xeb, 0xfc]).loops.is_empty());
+        assert_eq!(flow(&[0x90, 0xeb, 0x01, 0xc3, 0x90, 0xeb, 0xfc]).loops, [] as [Range<usize>; 0]);
         let endless = flow(&[0x90, 0x90, 0xeb, 0xfd]);
         assert_eq!((endless.loops.len(), endless.ends), (2, false));
     }

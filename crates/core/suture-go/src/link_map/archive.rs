@@ -263,21 +263,22 @@ fn link(reader: &mut Reader<'_>) -> Option<Link> {
 impl Definition<'_> {
     /// Ascending. Those without a field only tell the linker what to keep, and are left out.
     pub(super) fn relocations(&self) -> Vec<Relocation> {
-        let read = |bytes| {
+        let read = |bytes: &[u8; RELOCATION_LEN]| {
             let mut reader = Reader(bytes);
             let (offset, size, kind) = (reader.u32()?, reader.u8().filter(|size| *size > 0)?, reader.u16()?);
             let (is_address, is_weak) = (kind & !R_WEAK == R_ADDR, kind & R_WEAK != 0);
             let addend = reader.u64()?.cast_signed();
             Some(Relocation { offset, size, is_address, is_weak, addend, target: link(&mut reader) })
         };
-        let mut all: Vec<_> = self.relocations.chunks_exact(RELOCATION_LEN).filter_map(read).collect();
+        let mut all: Vec<_> =
+            self.relocations.as_chunks::<RELOCATION_LEN>().0.iter().filter_map(read).collect();
         all.sort_by_key(|relocation| relocation.offset);
         all
     }
 
     /// The targets and addends of the relocations without a field.
     pub(super) fn markers(&self) -> impl Iterator<Item = (Link, u64)> {
-        self.relocations.chunks_exact(RELOCATION_LEN).filter_map(|bytes| {
+        self.relocations.as_chunks::<RELOCATION_LEN>().0.iter().filter_map(|bytes| {
             let mut reader = Reader::at(bytes, 4);
             let (_size, _kind, addend) =
                 (reader.u8().filter(|size| *size == 0)?, reader.u16()?, reader.u64()?);
@@ -286,12 +287,13 @@ impl Definition<'_> {
     }
 
     pub(super) fn is_function(&self) -> bool {
-        self.auxiliaries.chunks_exact(AUXILIARY_LEN).any(|entry| entry[0] == FUNCTION_INFO)
+        self.auxiliaries.as_chunks::<AUXILIARY_LEN>().0.iter().any(|entry| entry[0] == FUNCTION_INFO)
     }
 
     /// A function's data by index.
     pub(super) fn function_data(&self) -> impl Iterator<Item = Option<Link>> {
-        let data = self.auxiliaries.chunks_exact(AUXILIARY_LEN).filter(|entry| entry[0] == FUNCTION_DATA);
+        let data =
+            self.auxiliaries.as_chunks::<AUXILIARY_LEN>().0.iter().filter(|entry| entry[0] == FUNCTION_DATA);
         data.map(|entry| link(&mut Reader::at(entry, 1)))
     }
 }

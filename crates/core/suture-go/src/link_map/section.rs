@@ -55,7 +55,7 @@ pub(super) fn lacking<'a>(stripped: &Build<'_>, whole: &'a [u8]) -> Option<Vec<A
     let names = all.iter().position(|own| own.name == ".strtab").map(|at| stripped.sections().len() + at);
     if let Some(symbols) = all.iter_mut().find(|own| own.name == ".symtab") {
         symbols.header[LINK..][..4].copy_from_slice(&(names? as u32).to_le_bytes());
-        for symbol in symbols.content.chunks_exact_mut(SYMBOL_LEN) {
+        for symbol in symbols.content.as_chunks_mut::<SYMBOL_LEN>().0 {
             let Some(there) = build.sections().get(usize::from(Reader::at(symbol, SYMBOL_SECTION).u16()?))
             else {
                 continue;

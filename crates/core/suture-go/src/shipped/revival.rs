@@ -74,7 +74,7 @@ fn revive(changes: &mut Changes<'_, '_>, id: Id) -> Vec<Id> {
         return Vec::new();
     };
     let old_type = old.namesake(new.symbol(id)).filter(|own| process.symbol(*own).address == address);
-    let mut before = old_type.map(|own| Descriptor::of(old, own).methods()).unwrap_or_default();
+    let mut before = old_type.map_or_default(|own| Descriptor::of(old, own).methods());
     let mut parts = Vec::new();
     for method in Descriptor::of(new, id).methods() {
         let known = before.iter().position(|own| own.name == method.name).map(|at| before.remove(at));

@@ -64,12 +64,12 @@ pub(super) fn read(memory: &dyn Memory, base: u64) -> Option<Headers> {
     }
     let mut table = vec![0; usize::from(count) * PROGRAM_HEADER_LEN];
     memory.read(base.checked_add(long(&header, 32)?)?, &mut table).ok()?;
-    let segments = table.chunks_exact(PROGRAM_HEADER_LEN).map(segment).collect::<Option<_>>()?;
+    let segments = table.as_chunks::<PROGRAM_HEADER_LEN>().0.iter().map(segment).collect::<Option<_>>()?;
     let mark = *header.get(MARK_OFFSET as usize..)?.first_chunk()?;
     Some(Headers { kind, entry: long(&header, 24)?, mark, segments })
 }
 
-fn segment(bytes: &[u8]) -> Option<Segment> {
+fn segment(bytes: &[u8; PROGRAM_HEADER_LEN]) -> Option<Segment> {
     Some(Segment {
         kind: word(bytes, 0)?,
         flags: word(bytes, 4)?,

@@ -28,7 +28,7 @@ pub enum Fault {
     #[error(
         "{}; an earlier change could not be changed back{}, so that old and new code run beside each other: {}",
         reason(first),
-        copy.map(|copy| format!(" in the copy at {copy:#x}")).unwrap_or_default(),
+        copy.map_or_default(|copy| format!(" in the copy at {copy:#x}")),
         rollback.as_deref().map_or_else(|| "it can't be restored".to_owned(), reason)
     )]
     Mixed { first: Box<End>, copy: Option<u64>, rollback: Option<Box<End>> },

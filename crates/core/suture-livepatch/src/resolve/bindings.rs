@@ -28,13 +28,13 @@ pub(super) fn relocations(
         return Err(ResolveError::Malformed { what: "it has too many relocations" });
     }
     let bytes = memory.read_vec(start, count * RELOCATION_LEN)?;
-    let named = |entry: &[u8]| SymbolRelocation {
+    let named = |entry: &[u8; RELOCATION_LEN as usize]| SymbolRelocation {
         place: number(&entry[..8]).wrapping_add(tables.bias),
         kind: number(&entry[8..12]),
         symbol: number(&entry[12..16]) as u32,
         addend: number(&entry[16..24]),
     };
-    Ok(bytes.chunks_exact(RELOCATION_LEN as usize).map(named).collect())
+    Ok(bytes.as_chunks::<{ RELOCATION_LEN as usize }>().0.iter().map(named).collect())
 }
 
 /// The definition to which a module's references to its own symbol are bound, if it has any.

@@ -183,5 +183,5 @@ fn maps_of(list: u64, memory: &dyn Memory) -> Result<Vec<u64>, MemoryError> {
     let (maps, count) =
         (memory.read_u64(list)?, memory.read_u64(list.wrapping_add(8))? & u64::from(u32::MAX));
     let bytes = memory.read_vec(maps, count.min(OBJECTS_MAX as u64) * 8)?;
-    Ok(bytes.chunks_exact(8).map(super::dynamic::number).collect())
+    Ok(bytes.as_chunks::<8>().0.iter().copied().map(u64::from_le_bytes).collect())
 }

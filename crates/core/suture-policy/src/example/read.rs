@@ -199,8 +199,7 @@ fn nobody() -> Value {
 }
 
 fn example(table: Table, line: usize) -> Result<Example, String> {
-    let name =
-        table.get("name").and_then(Value::as_str).map(|name| format!("case `{name}`: ")).unwrap_or_default();
+    let name = table.get("name").and_then(Value::as_str).map_or_default(|name| format!("case `{name}`: "));
     let written: Written =
         table.try_into().map_err(|error: toml::de::Error| format!("{name}{}", error.message()))?;
     written.example(line).map_err(|what| format!("{name}{what}"))
@@ -215,7 +214,7 @@ impl Written {
         let is_disclosure = self.ask == Some(AskWord::Disclose);
         let expect = self.expectation()?;
         let kept = self.statements.into_iter().filter(|statement| !self.without.contains(&statement.kind));
-        let digest = self.patch.as_ref().map(|patch| patch.digest.clone()).unwrap_or_default();
+        let digest = self.patch.as_ref().map_or_default(|patch| patch.digest.clone());
         let statements =
             kept.chain(self.also).map(|statement| statement.complete(self.now, &digest)).collect();
         let Self { people, now, case, patch, emergency, authors, protection, .. } = self;

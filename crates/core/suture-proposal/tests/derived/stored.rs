@@ -174,7 +174,7 @@ fn a_stored_bundle_of_a_crate_names_aliases_raised_versions_and_what_it_introduc
 fn a_stored_record_of_several_jars_has_their_tests_and_the_versions_of_each() {
     let record: Record = serde_json::from_slice(&stored("team/jars-proposal.json")).unwrap();
     assert_eq!((record.raised.len(), &*record.raised_in("0a1b")[0].name), (2, "org.example:answer"));
-    assert!(record.raised_in("4e5f").is_empty());
+    assert_eq!(record.raised_in("4e5f"), []);
     assert_eq!(
         sentences(&record.tests),
         [

@@ -123,12 +123,12 @@ impl Observations {
 
     /// For how long a node has not reported. After a restart, that counts from the restart.
     pub(super) fn silence(&self, member: &Member) -> Duration {
-        self.since(self.nodes.get(member.slot).map(|node| node.heard).unwrap_or_default())
+        self.since(self.nodes.get(member.slot).map_or_default(|node| node.heard))
     }
 
     /// For how long it has reported no process of the program.
     pub(super) fn idleness(&self, member: &Member) -> Duration {
-        self.since(self.nodes.get(member.slot).map(|node| node.served).unwrap_or_default())
+        self.since(self.nodes.get(member.slot).map_or_default(|node| node.served))
     }
 
     pub(super) fn has_accusers(&self) -> bool {
@@ -160,7 +160,7 @@ impl Observations {
 
     /// An order from before a restart counts from the restart.
     pub(super) fn age_of_order(&self, member: &Member) -> Duration {
-        self.since(self.nodes.get(member.slot).map(|node| node.ordered_at).unwrap_or_default())
+        self.since(self.nodes.get(member.slot).map_or_default(|node| node.ordered_at))
     }
 
     /// Restarts the timers that an event concerns.

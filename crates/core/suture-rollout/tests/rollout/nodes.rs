@@ -44,7 +44,7 @@ fn a_canary_that_vanishes_while_it_is_patched_stops_the_rollout() {
     assert_eq!(fleet.orders("n0"), [Desired::On, Desired::Off]);
     assert_eq!(fleet.rollout.status().unavailable, ["n0"]);
     fleet.step(Input::Retire("n0".into())).unwrap();
-    assert!(fleet.rollout.status().unavailable.is_empty());
+    assert_eq!(fleet.rollout.status().unavailable, [] as [String; 0]);
     fleet.reach(Summary::Completed);
 }
 

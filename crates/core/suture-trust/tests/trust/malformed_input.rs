@@ -35,7 +35,7 @@ fn file() -> Vec<u8> {
     let said =
         [approved(Role::Approver, "2030-05-20T10:00:00Z"), refused(Role::Approver, "2030-05-21T10:00:00Z")];
     said.iter()
-        .flat_map(|statement| sign(statement, 3).to_json().into_bytes().into_iter().chain([b'\n']))
+        .flat_map(|statement| sign(statement, 3).to_json().into_bytes().into_iter().chain(*b"\n"))
         .collect()
 }
 

@@ -127,7 +127,7 @@ impl Agent for Model<'_> {
     }
 
     fn report(&self, host: &Host) -> Option<Report> {
-        let build = Some(host.build()).filter(|_| self.is_target && host.has_process());
+        let build = (self.is_target && host.has_process()).then_some(host.build());
         let (has_process, is_fixed) =
             (build.is_some_and(|build| build != Build::Other), build == Some(Build::Fixed));
         let is_approved = self.is_approved && !host.refuses_patch();

@@ -261,7 +261,7 @@ fn changes(
 
 fn picked(trees: &Trees<'_>, module: &str, tree: &Path, changes: Changes) -> Vec<FileChange> {
     let change = |(path, [old, new]): (PathBuf, [Content; 2])| {
-        let owner = (module.to_owned(), path.parent().map(Path::to_owned).unwrap_or_default());
+        let owner = (module.to_owned(), path.parent().map_or_default(Path::to_owned));
         FileChange::new(trees, owner, path, tree, [old.clone(), old, new])
     };
     changes.into_iter().map(change).collect()

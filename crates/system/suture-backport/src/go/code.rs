@@ -308,7 +308,7 @@ impl<'a> File<'a> {
     fn kind(&self, directives: &[&str], tokens: &[&str]) -> Item {
         let (name, rest) = tokens.split_first().unwrap_or((&"", &[]));
         let (keyword @ ("struct" | "interface"), ["{", members @ .., "}"]) =
-            rest.split_first().map(|(first, rest)| (*first, rest)).unwrap_or_default()
+            rest.split_first().map_or_default(|(first, rest)| (*first, rest))
         else {
             return Item { kind: Kind::Type, signature: digest(rest), ..self.item(name, directives, rest) };
         };

@@ -361,7 +361,7 @@ impl<'a> Trees<'a> {
         if functions.is_empty() || ["", "init", "main"].iter().any(|name| functions.contains(*name)) {
             return false;
         }
-        let is_free = |entry: walkdir::Result<walkdir::DirEntry>| {
+        let is_free = |entry: Result<walkdir::DirEntry, walkdir::Error>| {
             let Ok(path) = entry.map(walkdir::DirEntry::into_path) else { return false };
             let is_compiled = is_go(&path) && !is_test(&path) && !path.is_dir();
             !is_compiled

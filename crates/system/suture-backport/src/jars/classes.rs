@@ -59,7 +59,7 @@ fn is_message(file: &Path) -> bool {
 pub(super) fn inner_path(file: &Path, content: &[u8]) -> Option<String> {
     let (name, text) = (file.file_name()?.to_str()?, String::from_utf8_lossy(content));
     let package = text.lines().find_map(|line| line.trim().strip_prefix("package ")?.split_once(';'));
-    let directory = package.map(|(name, _)| name.trim().replace('.', "/") + "/").unwrap_or_default();
+    let directory = package.map_or_default(|(name, _)| name.trim().replace('.', "/") + "/");
     name.strip_suffix(".java").map(|_| directory + name)
 }
 

@@ -156,7 +156,7 @@ impl Reference {
             untouched = &untouched - &self.edited(methods);
         }
         // A test can't stand in for a change that the release makes around the commits' own methods.
-        let own = picked.map(|picked| &self.edited(picked) & &self.changed).unwrap_or_default();
+        let own = picked.map_or_default(|picked| &self.edited(picked) & &self.changed);
         let missed = &self.fixed.around(&own) & &(&untouched & &lacking);
         tracing::debug!(release = self.release, missed = ?self.fixed.shown(&missed));
         let is_testable = !own.is_empty() && missed.is_empty();

@@ -101,7 +101,7 @@ impl Recipe<'_> {
         let mut functions = BTreeMap::<_, Vec<_>>::new();
         let modules = self.info.module_versions();
         for function in self.table.into_iter().flat_map(suture_go::FunctionTable::functions) {
-            let package = function.declared_name().map(|_| function.package()).unwrap_or_default();
+            let package = function.declared_name().map_or_default(|_| function.package());
             let package = if package == "main" { self.info.package().unwrap_or_default() } else { &package };
             if local.iter().any(|module| package.starts_with(module.path))
                 && let Some((module, directory)) = super::modules::owner(&modules, package)

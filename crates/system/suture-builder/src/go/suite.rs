@@ -233,7 +233,7 @@ impl Suite {
     /// Adds a file. What it changes of the `old` text takes precedence over all else, and then a higher `layer` does.
     pub fn add(&mut self, layer: usize, name: &str, old: Option<&str>, text: &str) {
         let parts = parse(text);
-        let changed = old.map(|old| changed(&parse(old), &parts)).unwrap_or_default();
+        let changed = old.map_or_default(|old| changed(&parse(old), &parts));
         let clause = text.lines().find_map(|line| line.strip_prefix("package "));
         self.files.push(File {
             name: format!("suture{}-{name}", self.files.len()),

@@ -86,7 +86,7 @@ impl Toolchain {
             recipe.map_or_else(|| "go mod download".to_owned(), |recipe| recipe.download(has_own_tree));
         let is_derived = order.has_derived_command() || !has_own_tree && order.flags.is_some();
         let recorded = recipe.filter(|recipe| is_derived && (has_own_tree || recipe.is_repeatable()));
-        let recorded = recorded.map(|recipe| recipe.toolchain_directories()).unwrap_or_default();
+        let recorded = recorded.map_or_default(|recipe| recipe.toolchain_directories());
         let moved =
             [&places.goroot, &places.gomodcache].into_iter().zip(recorded).filter_map(|(here, there)| {
                 let there = there.filter(|there| {

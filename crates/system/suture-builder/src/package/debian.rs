@@ -245,7 +245,7 @@ impl Distribution for Debian {
         into: &Path,
     ) -> Result<(), BuildError> {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let variables = recorded(root).map(|record| record.environment).unwrap_or_default();
+        let variables = recorded(root).map_or_default(|record| record.environment);
         let variables: Vec<String> =
             variables.iter().map(|(name, value)| format!("{name}='{value}'")).collect();
         let script = format!(

@@ -33,8 +33,7 @@ impl Jars {
     pub fn newly_bundled(&self) -> Vec<Component> {
         let [old, new] = [&self.pair.old, &self.pair.new].map(|content| {
             let jar = Jar::open(content.as_slice(), content.len() as u64).ok();
-            jar.map(|jar| Contents::of_jar(&jar, &self.path.to_string_lossy()).into_parts().0)
-                .unwrap_or_default()
+            jar.map_or_default(|jar| Contents::of_jar(&jar, &self.path.to_string_lossy()).into_parts().0)
         });
         // A name without a group is a guess from the name of the old file.
         let is_new = |component: &Component| !old.contains(component) && !component.name.starts_with(':');

@@ -98,10 +98,8 @@ fn restamped(header: &str, stamps: &[Stamp<'_>]) -> String {
 /// Returns whether a header has changed. The builds of the root are then gone.
 pub(super) fn adopt(root: &Root, twin: &[u8], shipped: &[u8]) -> io::Result<bool> {
     let constants = |file| Some(Build::parse(file).ok()?.section(".rodata")?.data);
-    let stamps = constants(twin)
-        .zip(constants(shipped))
-        .map(|(twin, shipped)| stamps(twin, shipped))
-        .unwrap_or_default();
+    let stamps =
+        constants(twin).zip(constants(shipped)).map_or_default(|(twin, shipped)| stamps(twin, shipped));
     let Some(top) = root.resolve(HEADERS).ok().filter(|_| !stamps.is_empty()) else { return Ok(false) };
     let mut has_changed = false;
     for entry in walkdir::WalkDir::new(&top).follow_root_links(false).into_iter().flatten() {

@@ -102,7 +102,7 @@ impl Mirror {
             watch.check()?;
             let entry = entry?;
             let relative = entry.path().strip_prefix(from).map_err(io::Error::other)?;
-            let (found, target) = (entry.metadata()?, to.join(relative));
+            let (found, target) = (entry.path().symlink_metadata()?, to.join(relative));
             let (last, stamp) = (before.remove(relative), (found.ino(), found.ctime(), found.ctime_nsec()));
             let is_current = if found.is_dir() {
                 is_directory(&target)

@@ -4,10 +4,11 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, lchown};
+use std::os::unix::fs::lchown;
 use std::path::Path;
 
 use walkdir::WalkDir;
+use walkdir::os::unix::MetadataExt as _;
 
 /// The first id inside, the first id on the host, and their number.
 type IdRange = [u32; 3];

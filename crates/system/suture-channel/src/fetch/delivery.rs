@@ -22,7 +22,7 @@ use tough::Repository;
 
 use crate::name::{self, Kind};
 use crate::padded_archive::Packed;
-use crate::{ChannelError, Rejection, Role, channel_dir, embargo, metadata, policy};
+use crate::{ChannelError, Rejection, Role, channel_dir, embargo, expiry, metadata, policy};
 
 /// The summary of a fetch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -253,15 +253,15 @@ fn write(path: &Path, content: &[u8]) -> io::Result<()> {
 
 fn good_until(repository: &Repository) -> Timestamp {
     let mut first = [
-        repository.root().signed.expires,
-        repository.timestamp().signed.expires,
-        repository.snapshot().signed.expires,
-        repository.targets().signed.expires,
+        expiry::of(&repository.root().signed),
+        expiry::of(&repository.timestamp().signed),
+        expiry::of(&repository.snapshot().signed),
+        expiry::of(&repository.targets().signed),
     ]
     .into_iter()
     .fold(Timestamp::MAX, Timestamp::min);
     let looked = super::each_delegated(&repository.targets().signed, &mut |role| {
-        first = role.targets.as_ref().map_or(first, |targets| first.min(targets.signed.expires));
+        first = role.targets.as_ref().map_or(first, |targets| first.min(expiry::of(&targets.signed)));
         Ok(())
     });
     debug_assert!(looked.is_ok(), "the closure refuses nothing");

@@ -14,6 +14,7 @@ const SECRET: &[u8] = b"heap overflow in parseHeader, CVE-2026-12345";
 const NAME: &str = "cve-2026-12345.bundle";
 
 fn identity() -> (String, Identities) {
+    #[expect(deprecated, reason = "these are the keys that operators have")]
     let identity = age::x25519::Identity::generate();
     let mut identities = Identities::default();
     identities.add(identity.to_string().expose_secret().as_bytes(), "test", None).unwrap();
@@ -91,7 +92,7 @@ fn recipients_read_it_and_others_see_that_there_is_something() {
     let delivery = client.fetch(&server.url(), fixture.now).unwrap();
     assert_eq!(client.read(&format!("bundles/{NAME}")), SECRET);
     assert_eq!(client.read(&format!("bundles/{NAME}.intoto.jsonl")), STATEMENTS);
-    assert!(delivery.not_for_us.is_empty());
+    assert_eq!(delivery.not_for_us, [] as [suture_channel::UndecryptableBundle; 0]);
     assert_eq!(std::fs::metadata(client.out()).unwrap().permissions().mode() & 0o077, 0);
 }
 
@@ -109,7 +110,7 @@ fn it_is_revealed_when_its_time_has_come() {
     let client = fixture.client();
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
     assert_eq!(client.read(&format!("bundles/{NAME}")), SECRET);
-    assert!(show(&fixture.dir, fixture.now).unwrap().sealed.is_empty());
+    assert_eq!(show(&fixture.dir, fixture.now).unwrap().sealed, [] as [suture_channel::SealedView; 0]);
     assert!(matches!(reveal(&fixture.dir, NAME, false, fixture.now), Err(ChannelError::Input { .. })));
 }
 

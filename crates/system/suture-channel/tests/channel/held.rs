@@ -98,7 +98,7 @@ fn a_removed_bundle_can_be_added_under_embargo() {
     fixture.wait(25);
     reveal(&fixture.dir, NAME, false, fixture.now).unwrap();
     assert!(fixture.publish().added.contains(&format!("bundle.{NAME}")));
-    assert!(show(&fixture.dir, fixture.now).unwrap().sealed.is_empty());
+    assert_eq!(show(&fixture.dir, fixture.now).unwrap().sealed, [] as [suture_channel::SealedView; 0]);
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn an_encrypted_bundle_is_not_also_added_in_the_clear() {
     assert!(matches!(refused, Rejection::Twice { .. }), "{refused}");
     reveal(&fixture.dir, NAME, false, fixture.now).unwrap();
     fixture.publish();
-    assert!(show(&fixture.dir, fixture.now).unwrap().sealed.is_empty());
+    assert_eq!(show(&fixture.dir, fixture.now).unwrap().sealed, [] as [suture_channel::SealedView; 0]);
 }
 
 /// Another bundle of its name takes its place in the channel, and ends no embargo.
@@ -158,7 +158,7 @@ fn another_bundle_of_the_name_ends_no_embargo() {
     // Revealing the name ends both embargoes.
     reveal(&fixture.dir, NAME, true, fixture.now).unwrap();
     fixture.publish();
-    assert!(show(&fixture.dir, fixture.now).unwrap().sealed.is_empty());
+    assert_eq!(show(&fixture.dir, fixture.now).unwrap().sealed, [] as [suture_channel::SealedView; 0]);
 }
 
 /// A damaged record blocks only the operations that need it. It can be removed by its opaque name

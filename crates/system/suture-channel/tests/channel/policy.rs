@@ -138,7 +138,7 @@ fn a_policy_is_taken_out_as_a_whole_or_not_at_all() {
     assert_eq!(fs::read(kept(&fixture)).unwrap(), before);
     // A lost staged policy is restored too.
     fs::remove_file(kept(&fixture)).unwrap();
-    assert!(remove_policy(&fixture.dir).unwrap().is_empty());
+    assert_eq!(remove_policy(&fixture.dir).unwrap(), [] as [suture_channel::Removed; 0]);
     assert_eq!(fs::read(kept(&fixture)).unwrap(), before);
 }
 

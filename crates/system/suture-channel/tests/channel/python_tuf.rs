@@ -10,7 +10,7 @@ use crate::fixture::{BUNDLE, Client, Fixture};
 use crate::server::Server;
 
 /// python-tuf is the reference implementation of the specification.
-const PACKAGES: [&str; 3] = ["tuf==6.0.0", "securesystemslib==1.3.1", "cryptography==46.0.3"];
+const PACKAGES: [&str; 3] = ["tuf==7.0.1", "securesystemslib==1.6.0", "cryptography==51.0.1"];
 
 fn python(script: &str, arguments: &[&str]) -> String {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/channel").join(script);

@@ -163,7 +163,7 @@ fn a_failure_after_the_commit_is_a_warning() {
     client.fetch(&fixture.serve().url(), fixture.now).unwrap();
     assert_eq!(client.read("bundles/demo.bundle"), b"better");
     std::fs::remove_file(&embargo).unwrap();
-    assert!(fixture.publish().left.is_empty());
+    assert_eq!(fixture.publish().left, [] as [String; 0]);
 }
 
 /// If the old keys didn't sign the metadata, the new root is written first. It stays after a

@@ -88,7 +88,7 @@ pub(crate) fn applied(pid: i32) -> Vec<Applied> {
 
 /// The jars of a process. Only a JVM has any.
 pub fn modules(pid: i32) -> Vec<Module> {
-    Jvm::of(pid).map(|jvm| jars(&jvm)).unwrap_or_default()
+    Jvm::of(pid).map_or_default(|jvm| jars(&jvm))
 }
 
 fn jars(jvm: &Jvm) -> Vec<Module> {

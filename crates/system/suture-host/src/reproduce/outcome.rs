@@ -113,7 +113,7 @@ fn tools(recorded: &Origin, here: &Origin) -> Vec<Option<Difference>> {
     }
     let version = |tools: &[String], name: &str| -> String {
         let found = tools.iter().map(|tool| split(tool)).find(|(known, _)| *known == name);
-        found.map(|(_, version)| version.to_owned()).unwrap_or_default()
+        found.map_or_default(|(_, version)| version.to_owned())
     };
     let mut names: Vec<&str> = recorded.tools.iter().chain(&here.tools).map(|tool| split(tool).0).collect();
     names.sort_unstable();

@@ -38,7 +38,7 @@ pub fn runs_script(pid: i32) -> bool {
 /// Empty if its arguments don't tell.
 pub fn main_of(pid: i32, program: &str) -> String {
     if program.ends_with("/java") {
-        return Jvm::of(pid).map(|jvm| jvm.main()).unwrap_or_default();
+        return Jvm::of(pid).map_or_default(|jvm| jvm.main());
     }
     match interpreter(pid).map(|name| of_arguments(name, &text(pid, "cmdline"))) {
         Some(Script::File(script)) => script,

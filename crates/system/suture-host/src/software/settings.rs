@@ -191,7 +191,7 @@ impl Accept {
                 Date::strptime("%F", &self.until.0)
                     .ok()?
                     .at(23, 59, 59, 0)
-                    .to_zoned(TimeZone::UTC)
+                    .to_zoned_datetime(TimeZone::UTC)
                     .ok()?
                     .timestamp(),
             )

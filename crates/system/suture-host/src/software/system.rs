@@ -67,11 +67,11 @@ impl<'s> System<'s> {
         }
         service.gaps.extend(jvm.iter().flat_map(|sources| jars::gaps(sources, target.pid)));
         service.gaps.extend(jvm.iter().flat_map(|_| classes_without_source(target)));
-        service.main = jvm.as_ref().map(|sources| format!("{:.200}", sources.main)).unwrap_or_default();
+        service.main = jvm.as_ref().map_or_default(|sources| format!("{:.200}", sources.main));
         service.gaps.extend(other_code(target).into_iter().chain(self.database.gap()));
         let script = self.script(target).transpose();
         let package = script.iter().flatten().find_map(LoadedFile::package);
-        let imports = package.map(|package| self.imports(target.pid, &package.name)).unwrap_or_default();
+        let imports = package.map_or_default(|package| self.imports(target.pid, &package.name));
         let servers = service.files.iter().chain(script.iter().flatten());
         service.gaps.extend(
             servers.filter(|file| scripts::is_application_server(file.name())).map(|file| {

@@ -178,7 +178,7 @@ pub fn owed(authorization: &Authorization) -> Vec<String> {
     let requirements = authorization.decision.requirements.iter();
     let owed = requirements.filter(|requirement| requirement.state == RequirementState::Owed);
     owed.map(|owed| {
-        let until = owed.until.map(|until| format!(", until {until}")).unwrap_or_default();
+        let until = owed.until.map_or_default(|until| format!(", until {until}"));
         format!("owed{until}: {} ({})", owed.needs, owed.rule)
     })
     .collect()
@@ -196,8 +196,7 @@ pub fn reasons(authorization: &Authorization, mark: &str) -> Vec<String> {
         matches!(requirement.state, RequirementState::Missing | RequirementState::Overdue)
     });
     let lines = lacking.map(|requirement| {
-        let command =
-            requirement.command().map(|command| format!("; `{command}` gives it")).unwrap_or_default();
+        let command = requirement.command().map_or_default(|command| format!("; `{command}` gives it"));
         format!("{mark}{} ({}){command}", requirement.needs, requirement.rule)
     });
     let failed =
@@ -216,7 +215,7 @@ pub fn reasons(authorization: &Authorization, mark: &str) -> Vec<String> {
 fn uncounted(rejected: &[Rejected]) -> impl Iterator<Item = String> {
     const SHOWN_MAX: usize = 8;
     let line = |rejected: &Rejected| {
-        let by = rejected.principal.as_ref().map(|by| format!(" of {by}")).unwrap_or_default();
+        let by = rejected.principal.as_ref().map_or_default(|by| format!(" of {by}"));
         format!("a statement{by} doesn't count: {}", rejected.reason)
     };
     let more = rejected.len().saturating_sub(SHOWN_MAX);

@@ -26,7 +26,7 @@ impl Root {
     /// The name of its release.
     pub(super) fn release(&self) -> String {
         let file = self.open("etc/os-release").or_else(|| self.open("usr/lib/os-release"));
-        release_of(&file.map(text).unwrap_or_default())
+        release_of(&file.map_or_default(text))
     }
 
     /// The links of a container must not lead out of it.
@@ -48,7 +48,7 @@ impl Root {
     }
 
     pub(super) fn text(&self, path: &str) -> String {
-        self.open(path).map(text).unwrap_or_default()
+        self.open(path).map_or_default(text)
     }
 
     /// The sorted names in a directory.
@@ -69,7 +69,7 @@ impl Root {
 pub(super) fn bytes(file: impl Read) -> Vec<u8> {
     // Most lists fit, and so take one read.
     let mut bytes = Vec::with_capacity(1 << 15);
-    file.take(FILE_BYTES_MAX).read_to_end(&mut bytes).map(|_| bytes).unwrap_or_default()
+    file.take(FILE_BYTES_MAX).read_to_end(&mut bytes).map_or_default(|_| bytes)
 }
 
 pub(super) fn text(file: impl Read) -> String {

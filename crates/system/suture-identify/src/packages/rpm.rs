@@ -49,7 +49,7 @@ pub(super) fn entry(
         return Ok(None);
     };
     let epoch = header.numbers(Tag::Epoch).next().filter(|epoch| *epoch != 0);
-    let epoch = epoch.map(|epoch| format!("{epoch}:")).unwrap_or_default();
+    let epoch = epoch.map_or_default(|epoch| format!("{epoch}:"));
     // `NAME-VERSION-RELEASE.src.rpm`
     let source = word(Tag::SourceRpm).and_then(|file| {
         let stem = file.strip_suffix(".rpm")?.rsplit_once('.')?.0;

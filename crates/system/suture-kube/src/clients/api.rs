@@ -60,5 +60,5 @@ impl Api {
 fn request(method: &str, path: &str, body: Option<&Value>) -> Result<Request<Vec<u8>>, String> {
     let kind = if method == "PATCH" { "application/strategic-merge-patch+json" } else { "application/json" };
     let request = Request::builder().method(method).uri(path).header("content-type", kind);
-    request.body(body.map(Value::to_string).unwrap_or_default().into_bytes()).map_err(|error| cause(&error))
+    request.body(body.map_or_default(Value::to_string).into_bytes()).map_err(|error| cause(&error))
 }

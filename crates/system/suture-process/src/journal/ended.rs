@@ -95,7 +95,7 @@ mod tests {
         let JournalEntry::Process { namespace, boot } = &here else { panic!() };
         let elsewhere = JournalEntry::Process { namespace: namespace + 1, boot: boot.clone() };
         let write = |pid: i32, start: u64, entry: Option<&JournalEntry>| {
-            let text = entry.map(|entry| serde_json::to_string(entry).unwrap() + "\n").unwrap_or_default();
+            let text = entry.map_or_default(|entry| serde_json::to_string(entry).unwrap() + "\n");
             for kind in [JOURNAL, LOCK] {
                 std::fs::write(directory.join(format!("{pid}-{start}.{kind}")), &text).unwrap();
             }

@@ -39,7 +39,7 @@ pub(super) fn look_up(host: &str, open: &dyn Fn(&str) -> io::Result<File>) -> io
 
 fn ask(server: IpAddr, name: &str, kind: TYPE) -> Option<Vec<IpAddr>> {
     let mut id = [0; 2];
-    getrandom::getrandom(&mut id).ok()?;
+    getrandom::fill(&mut id).ok()?;
     let mut query = Packet::new_query(u16::from_ne_bytes(id));
     query.set_flags(PacketFlag::RECURSION_DESIRED);
     query.questions.push(Question::new(Name::new(name).ok()?, kind.into(), CLASS::IN.into(), false));

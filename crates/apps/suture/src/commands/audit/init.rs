@@ -119,8 +119,7 @@ fn predecessor(directory: &Path, args: &InitArgs) -> Result<Predecessor, Failure
             "give the new one a name of its own with --origin",
         ));
     }
-    let same =
-        directory.canonicalize().ok().is_some_and(|old| args.directory.canonicalize().ok() == Some(old));
+    let same = directory.canonicalize().is_ok_and(|old| args.directory.canonicalize().ok() == Some(old));
     if same {
         return Err(wrong(
             "the new log would overwrite it",

@@ -65,7 +65,7 @@ pub(super) fn for_open(case: &Case, found: &Classification, asked: &mut ChangeAr
                 asked.roles.extend(person.map(|person| RoleChoice { role, person: Some(person) }));
             }
             StepKind::FindIndependentReviewer => {
-                let who = case.people.get(Role::Reviewer).map(ToString::to_string).unwrap_or_default();
+                let who = case.people.get(Role::Reviewer).map_or_default(ToString::to_string);
                 let question = format!("{}. Who reviews? (NAME:TEAM)", step.why);
                 let person = ask(&question, &who, str::parse::<Person>)?;
                 asked

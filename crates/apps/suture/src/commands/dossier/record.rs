@@ -17,8 +17,8 @@ pub(super) fn of_case(cases: &Path, id: &CaseId) -> Result<CaseFacts, Failure> {
         vulnerabilities: case.ids.iter().map(|id| id.as_str().to_owned()).collect(),
         title: case.title.to_string(),
         severity: severity(&found.severity),
-        due: found.due.as_ref().map(|due| due_at(due.ends_unix_s)).unwrap_or_default(),
-        consensus_class: found.class.counts.map(|class| class.name().to_owned()).unwrap_or_default(),
+        due: found.due.as_ref().map_or_default(|due| due_at(due.ends_unix_s)),
+        consensus_class: found.class.counts.map_or_default(|class| class.name().to_owned()),
         forensics: found.steps.iter().any(|step| step.kind == StepKind::CaptureEvidence),
     })
 }
@@ -34,5 +34,5 @@ fn severity(severity: &Severity) -> String {
 }
 
 fn due_at(unix_s: i64) -> String {
-    Timestamp::from_second(unix_s).map(|due| due.to_string()).unwrap_or_default()
+    Timestamp::from_second(unix_s).map_or_default(|due| due.to_string())
 }

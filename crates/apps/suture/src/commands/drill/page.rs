@@ -68,7 +68,7 @@ fn line(page: &mut Page, line: &Line) {
         (Some(took), None) => format!(" ({took})"),
         (None, _) => String::new(),
     };
-    let score = line.score.map(|score| score.to_string()).unwrap_or_default();
+    let score = line.score.map_or_default(|score| score.to_string());
     let mark = format!("{word:<7} {score:>3} ");
     page.prose(2 * INDENT, &mark, tone, &format!("{}{time}", line.name));
     if !line.detail.is_empty() {

@@ -91,7 +91,7 @@ fn text(document: &Document, look: &Look) -> String {
 
 /// The `root.toml` entry that trusts the key for a year from today.
 fn table(public: &str) -> [String; 4] {
-    let today = jiff::Zoned::now().with_time_zone(jiff::tz::TimeZone::UTC);
+    let today = jiff::ZonedDateTime::now().with_time_zone(jiff::tz::TimeZone::UTC);
     let end = today.checked_add(1.year()).unwrap_or_else(|_| today.clone());
     let quoted = toml_string(public);
     [

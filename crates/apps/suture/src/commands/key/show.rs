@@ -118,7 +118,7 @@ fn text(document: &Document, look: &Look) -> String {
         vec![
             cell(key.id.clone(), Tone::Strong),
             cell(key.comment.clone(), Tone::Plain),
-            cell(key.trust.as_ref().map(judged).unwrap_or_default(), tone),
+            cell(key.trust.as_ref().map_or_default(judged), tone),
         ]
     };
     let rows: Vec<_> = document.keys.iter().map(row).collect();
@@ -135,7 +135,7 @@ fn judged(trust: &Trust) -> String {
         return "unknown to the trust root".to_owned();
     };
     let whose = format!("{principal} of {team} ({})", trust.roles.join(", "));
-    let day = |time: Option<Timestamp>| time.map(|time| time.strftime("%F").to_string()).unwrap_or_default();
+    let day = |time: Option<Timestamp>| time.map_or_default(|time| time.strftime("%F").to_string());
     match trust.state {
         "revoked" => {
             let reason = trust.revoked_reason.as_deref().unwrap_or_default();

@@ -149,7 +149,7 @@ impl<'a> About<'a> {
     pub(super) fn with_rejected(self, rejected: &[Rejected]) -> Self {
         let line = |rejected: &Rejected| {
             let by = rejected.principal.as_deref().unwrap_or("somebody");
-            let kind = rejected.kind.map(|kind| format!(" {kind}")).unwrap_or_default();
+            let kind = rejected.kind.map_or_default(|kind| format!(" {kind}"));
             format!("{by}{kind}: {}", rejected.reason)
         };
         Self { rejected: rejected.iter().map(line).collect(), ..self }

@@ -92,7 +92,7 @@ fn text(loaded: &Loaded, look: &Look) -> String {
         page.prose(2, effect(rule), tone, &format!("{} ({about}; line {})", rule.id, rule.line));
         page.prose(BELOW, "", Tone::Plain, &rule.says);
         if let Some(needs) = &rule.needs {
-            let cure = rule.cure.map(|kind| format!(" (statement `{kind}`)")).unwrap_or_default();
+            let cure = rule.cure.map_or_default(|kind| format!(" (statement `{kind}`)"));
             page.prose(BELOW, "needs", Tone::Faint, &format!("{needs}{cure}"));
         }
         if let Some(seconds) = rule.within_s {

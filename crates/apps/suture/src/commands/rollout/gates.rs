@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn any_values_can_be_drawn() {
-        assert!(lines(&[]).is_empty());
+        assert_eq!(lines(&[]), [] as [String; 0]);
         assert_eq!(lines(&[(Some(0.0), None)]), ["canary ▁ 0"]);
         assert_eq!(lines(&[(Some(f64::MAX), Some(f64::MIN))]).len(), 2);
     }

@@ -51,7 +51,7 @@ pub(crate) fn run(args: &LeaveArgs, console: &Console) -> Result<Exit, Failure> 
 }
 
 fn protection(page: &mut Page, patch: &Protection) {
-    let rollout = patch.rollout.as_ref().map(|name| format!(" (rollout {name})")).unwrap_or_default();
+    let rollout = patch.rollout.as_ref().map_or_default(|name| format!(" (rollout {name})"));
     page.prose(INDENT, "", Tone::Plain, &format!("{}{rollout}", patch.title));
     if !patch.vulnerabilities.is_empty() {
         line(page, "  closes", Tone::Faint, &Vec::from_iter(patch.vulnerabilities.clone()).join(", "));

@@ -205,8 +205,7 @@ pub(super) fn totals(report: &Report) -> String {
 pub(crate) fn sources(page: &mut Page, sources: &[AdvisorySource]) {
     page.gap();
     for AdvisorySource { ecosystem, count, newest, fetched } in sources {
-        let newest =
-            newest.map(|time| format!(", the newest of {}", time.strftime("%F"))).unwrap_or_default();
+        let newest = newest.map_or_default(|time| format!(", the newest of {}", time.strftime("%F")));
         let fetched = fetched.strftime("%F %R UTC");
         page.prose(
             0,

@@ -138,8 +138,8 @@ impl Row {
             (Some(principal), None) => principal.clone(),
             (None, _) => self.key.as_ref().map_or("somebody", KeyId::as_str).to_owned(),
         };
-        let role = self.role.map(|role| format!("as {role}")).unwrap_or_default();
-        let when = self.signed_on.map(|time| time.strftime("%F %H:%MZ").to_string()).unwrap_or_default();
+        let role = self.role.map_or_default(|role| format!("as {role}"));
+        let when = self.signed_on.map_or_default(|time| time.strftime("%F %H:%MZ").to_string());
         let words = if self.withdrawn { format!("withdrawn: {}", self.words) } else { self.words.clone() };
         let plain = |text: String| (text, Tone::Plain);
         vec![

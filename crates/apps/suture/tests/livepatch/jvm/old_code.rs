@@ -74,7 +74,7 @@ fn second_fix(version: &str, ways: [&str; 4]) {
         }
         if way == "base" {
             done(&second, &["revert"], &target);
-            assert!(old_code(&first, &target).is_empty());
+            assert_eq!(old_code(&first, &target), [] as [Value; 0]);
         }
     }
 }

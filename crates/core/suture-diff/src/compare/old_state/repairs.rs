@@ -25,7 +25,7 @@ pub(super) struct Hooks {
 impl Hooks {
     pub(super) fn of(same: &Same<'_, '_, '_>, new: &Program<'_, '_>, changed: &[Changed]) -> Self {
         let reached = |name, passes: &dyn Fn(EntityId) -> bool| {
-            hook(same, name).map(|hook| new.index().below_where(vec![hook], passes)).unwrap_or_default()
+            hook(same, name).map_or_default(|hook| new.index().below_where(vec![hook], passes))
         };
         // Before the switch, a call of a changed function runs its old code, and repairs nothing.
         let prepared = reached("suture_pre_apply", &|id| changed.iter().all(|(_, after, _)| *after != id));

@@ -167,7 +167,7 @@ impl Tracer<'_, '_, '_> {
         for (site, (base, offset, stored)) in &self.stores {
             let index = before[*site].as_ref().map(|own| held(own, self.graph.code[*site].index()));
             found.stores.push(Store {
-                index: index.map(value).unwrap_or_default(),
+                index: index.map_or_default(value),
                 site: *site,
                 base: value(*base),
                 offset: *offset,

@@ -32,7 +32,7 @@ pub struct Line {
 impl Line {
     /// The line as it is printed, its place padded to `place_width`.
     pub(super) fn text(&self, place_width: usize) -> String {
-        let remark = self.remark.as_ref().map(|remark| format!("  ; {remark}")).unwrap_or_default();
+        let remark = self.remark.as_ref().map_or_default(|remark| format!("  ; {remark}"));
         format!("{:<place_width$}  {}{remark}", self.place, self.shown)
     }
 }

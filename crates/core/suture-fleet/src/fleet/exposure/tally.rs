@@ -69,7 +69,7 @@ impl<'a> Tally<'a> {
         self.view.rollouts = rollouts.into_iter().map(|(_, name)| name.clone()).collect();
         self.view.bundles = bundled.remedies.iter().map(|remedy| remedy.digest.to_owned()).collect();
         self.view.title =
-            self.view.bundles.last().map(|digest| fleet.bundles[digest].title.clone()).unwrap_or_default();
+            self.view.bundles.last().map_or_default(|digest| fleet.bundles[digest].title.clone());
         let is_proposed =
             bundled.remedies.iter().all(|remedy| fleet.proposed_bundles.contains(remedy.digest));
         let machines = if is_proposed && fleet.scans.last.is_some() {
@@ -258,7 +258,7 @@ fn process(
         node: machine.node.name.clone(),
         name: group.map(|group| group.name.clone()),
         count: group.map_or(1, |group| group.count),
-        pids: group.map(|group| group.pids.clone()).unwrap_or_default(),
+        pids: group.map_or_default(|group| group.pids.clone()),
         build: build.map(line),
         state,
         ..ProcessView::default()

@@ -27,7 +27,7 @@ struct Words(BTreeSet<(String, Option<ModulePath>)>);
 
 impl Words {
     fn key(owner: &ModulePath, name: &str) -> (String, Option<ModulePath>) {
-        (name.to_owned(), Some(owner.clone()).filter(|_| !is_exported(name)))
+        (name.to_owned(), (!is_exported(name)).then_some(owner.clone()))
     }
 
     fn add<'w>(&mut self, owner: &ModulePath, names: impl IntoIterator<Item = &'w String>) {

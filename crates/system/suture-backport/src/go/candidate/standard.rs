@@ -102,8 +102,7 @@ pub(super) fn ports(
 /// The `release` has had them before the change. They have no state, so they mean the same in an older line of Go.
 fn later_constants([old, new]: [&str; 2], running: &[String], release: &[String]) -> String {
     let [old, new] = [old, new].map(Outline::of);
-    let gained =
-        |one: &Declaration<'_>| &one.uses() - &old.get(one).map(Declaration::uses).unwrap_or_default();
+    let gained = |one: &Declaration<'_>| &one.uses() - &old.get(one).map_or_default(Declaration::uses);
     let wanted: BTreeSet<_> = new.unlike(&old).flat_map(gained).collect();
     let [running, release] =
         [running, release].map(|texts| texts.iter().map(|text| Outline::of(text)).collect::<Vec<_>>());

@@ -21,7 +21,7 @@ pub(super) fn owner(file: &Path, at: Option<SystemTime>) -> Result<Package, Buil
     let name = line.split([',', ':']).next().unwrap_or(line);
     let fields = tool::query(Command::new("dpkg-query").args(["-W", "-f", FIELDS, name]))?;
     let installed = package(&fields).ok_or_else(no_package)?;
-    let Some(at) = at.and_then(|at| jiff::Zoned::try_from(at).ok()) else { return Ok(installed) };
+    let Some(at) = at.and_then(|at| jiff::ZonedDateTime::try_from(at).ok()) else { return Ok(installed) };
     let log = tool::query(Command::new("sh").args(["-c", "zcat --force /var/log/dpkg.log*"]))?;
     let version = version_at(&log, &installed.name, &at.strftime("%F %T").to_string());
     let earlier =
@@ -62,7 +62,7 @@ fn version_at<'l>(log: &'l str, package: &str, at: &str) -> Option<&'l str> {
         let (time, rest) = line.split_once(" upgrade ")?;
         let mut words = rest.split_whitespace();
         let is_it = words.next()?.split(':').next() == Some(package);
-        Some((time, words.next()?)).filter(|_| is_it)
+        is_it.then_some((time, words.next()?))
     });
     let upgrades: Vec<(&str, &str)> = upgrades.collect();
     // An upgrade that restarts a daemon may do so in the second in which it began.

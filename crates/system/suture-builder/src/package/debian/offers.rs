@@ -168,7 +168,7 @@ mod tests {
         policy.push(format!(" *** {running} 100\n        100 /var/lib/dpkg/status"));
         let found =
             Offers::parse("bookworm", &archives.join("\n"), &policy.join("\n")).listing("p", running)?;
-        let (version, is_security) = found.upgrade.map(|to| (to.version, to.is_security)).unwrap_or_default();
+        let (version, is_security) = found.upgrade.map_or_default(|to| (to.version, to.is_security));
         Some((version, is_security, found.is_of_distribution))
     }
 

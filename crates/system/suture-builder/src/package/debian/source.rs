@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use digest_io::IoWrapper;
 use sha2::{Digest as _, Sha256};
 
 use super::version::without_epoch;
@@ -98,9 +99,9 @@ fn files(dsc: &[u8]) -> Result<Vec<(String, String)>, String> {
 }
 
 fn sha256(path: &Path) -> io::Result<String> {
-    let mut hash = Sha256::new();
+    let mut hash = IoWrapper(Sha256::new());
     io::copy(&mut fs::File::open(path)?, &mut hash)?;
-    Ok(hex::encode(hash.finalize()))
+    Ok(hex::encode(hash.0.finalize()))
 }
 
 /// The diff between two versions of a source package. It needs no build root, and only writes to `scratch`.

@@ -82,7 +82,7 @@ impl Compiler {
     pub(super) fn version(&self) -> String {
         let release =
             suture_text::properties::parse(&fs::read(self.home.join("release")).unwrap_or_default());
-        release.get("JAVA_VERSION").map(|version| version.replace('"', "")).unwrap_or_default()
+        release.get("JAVA_VERSION").map_or_default(|version| version.replace('"', ""))
     }
 
     /// The jar `old` with these changes of its source `trees`. A copy of it lies at `path`, beside its libraries.

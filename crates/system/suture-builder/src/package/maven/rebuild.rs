@@ -138,7 +138,7 @@ impl Rebuilder {
         let rebuild =
             |compiler: &Compiler| compiler.rebuild((joined.as_ref().unwrap_or(old), &path), &trees, changes);
         let mut new = rebuild(&self.compiler);
-        let others = self.beside.take_if(|_| has_no_twin(&new)).map(|read| read()).unwrap_or_default();
+        let others = self.beside.take_if(|_| has_no_twin(&new)).map_or_default(|read| read());
         if !others.is_empty() {
             // These names sort last, so the libraries of the POM come first.
             for (at, content) in

@@ -124,7 +124,7 @@ impl Sources {
                 let _ = fs::rename(directory, self.libraries_of(version));
             }
         }
-        self.pom = fs::read_to_string(place.path().join(POM_FILE)).map(OnceCell::from).unwrap_or_default();
+        self.pom = fs::read_to_string(place.path().join(POM_FILE)).map_or_default(OnceCell::from);
         Ok(())
     }
 
@@ -387,7 +387,7 @@ fn optional_dependencies(pom: &str, with_tests: bool) -> Vec<Coordinates> {
             Some("test") => with_tests && !value("groupId")?.contains("junit"),
             Some(scope) => scope == "provided",
         };
-        let classifier = value("classifier").map(|name| format!(":jar:{name}")).unwrap_or_default();
+        let classifier = value("classifier").map_or_default(|name| format!(":jar:{name}"));
         let name = [value("groupId")?, value("artifactId")?, value("version")?].join(":") + &classifier;
         Coordinates::parse(&name).filter(|_| is_wanted && value("type").is_none_or(|kind| kind == "jar"))
     };

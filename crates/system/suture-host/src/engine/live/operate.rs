@@ -160,7 +160,7 @@ fn choose(
             Ok(_) if known.iter().any(|row| row.pid == pid) => {}
             // What can't be read might be this patch.
             Ok(target) => unexamined.extend(target.unreadable()),
-            Err(why) => unexamined.extend(Some(why).filter(|_| suture_os::process::runs_a_program(pid))),
+            Err(why) => unexamined.extend(suture_os::process::runs_a_program(pid).then_some(why)),
         }
     }
     Ok((pids, unexamined))

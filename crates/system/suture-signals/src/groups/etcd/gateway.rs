@@ -103,7 +103,7 @@ impl<'a> Gateway<'a> {
     }
 
     fn key(&self) -> (String, String) {
-        (self.site.url.clone(), self.login.map(|login| login.user.clone()).unwrap_or_default())
+        (self.site.url.clone(), self.login.map_or_default(|login| login.user.clone()))
     }
 
     fn token(&self) -> Option<String> {

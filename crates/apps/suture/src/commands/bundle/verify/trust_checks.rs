@@ -69,7 +69,7 @@ pub(super) fn checks(args: &BundleVerifyArgs, bytes: &[u8]) -> Result<Vec<Check>
 fn statements(file: &StatementFile, verified: &Verified, lines: &Lines, stops: bool) -> Check {
     let (count, others) = (verified.accepted.len(), verified.rejected.len() + lines.unread.len());
     if count + others + lines.left_out == 0 {
-        let absent = file.absent().map(|absent| format!(": {}", clean(&absent))).unwrap_or_default();
+        let absent = file.absent().map_or_default(|absent| format!(": {}", clean(&absent)));
         let what = format!("there are no statements about it{absent}");
         return Check::new("statements", CheckState::NotChecked, what);
     }

@@ -93,7 +93,7 @@ fn against_own_vdso(target: &TargetProcess, module: &Module, mapping: &Mapping) 
 fn describe(target: &TargetProcess, module: &Module, places: &[Range], found: &mut Findings) {
     let file = read_file(target, module).unwrap_or_default();
     let (names, build) = (FunctionNames::read(&file).ok(), Build::parse(&file).ok());
-    let relocations = build.as_ref().map(Build::dynamic_relocations).unwrap_or_default();
+    let relocations = build.as_ref().map_or_default(Build::dynamic_relocations);
     let is_relocated = |address: u64| {
         let address = address.wrapping_sub(module.bias);
         let before = &relocations[..relocations.partition_point(|word| word.address <= address)];

@@ -88,7 +88,7 @@ fn compare_image(
         Ok(places) => found.drift.extend(places.iter().map(|Range { start, .. }| {
             let mut functions = linked.image.record.functions.iter();
             let function = functions.find(|function| function.range.contains(*start));
-            let name = function.map(|function| format!(", in {}", function.name)).unwrap_or_default();
+            let name = function.map_or_default(|function| format!(", in {}", function.name));
             format!("{patch} differs from its bundle at {start:#x}{name}")
         })),
         Err(error) => found.unchecked.push(format!("{patch}: {error}")),
