@@ -232,6 +232,10 @@ impl Waiting<'_> {
             } else if fixed.is_empty() && !is_security && !self.is_of_distribution {
                 gap("its vendor has an update, and doesn't say whether that fixes vulnerabilities");
             }
+            for id in changes::partly_fixed(&news) {
+                let reason = format!("the changelog of its update calls the fix of {id} partial");
+                matches.gaps.push(Gap::new(&package.name, reason, "read there what else it needs"));
+            }
             matches.log =
                 news.items.iter().take(LOG_ITEMS_MAX).map(|(text, _)| format!("{text:.1000}")).collect();
         } else {

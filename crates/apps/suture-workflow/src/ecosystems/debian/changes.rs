@@ -31,10 +31,49 @@ pub(super) fn mention_security(news: &News) -> bool {
     texts.any(|text| text.contains("security") || text.contains("vulnerab"))
 }
 
+/// The ids whose newest item calls the fix partial.
+pub(super) fn partly_fixed(news: &News) -> Vec<String> {
+    let oldest_first = news.items.iter().rev().map(|(text, _)| text);
+    let newest: BTreeMap<_, _> =
+        oldest_first.flat_map(|text| ids(text).into_iter().map(move |id| (id, text))).collect();
+    newest.into_iter().filter(|(_, text)| says_partial(text)).map(|(id, _)| id).collect()
+}
+
+fn says_partial(text: &str) -> bool {
+    let text = text.to_lowercase();
+    let words: Vec<_> =
+        text.split(|letter: char| !letter.is_alphabetic()).filter(|word| !word.is_empty()).collect();
+    let is_fix = |word: &str| ["fix", "mitigat", "address"].iter().any(|stem| word.starts_with(stem));
+    let is_adverb = |word: &str| matches!(word, "partially" | "partly");
+    !words.iter().any(|word| word.starts_with("complet"))
+        && words.array_windows().any(|&[first, second]| {
+            (first == "partial" || is_adverb(first)) && is_fix(second) || is_fix(first) && is_adverb(second)
+        })
+}
+
 /// The CVE ids of an item, or else its GHSA ids.
 fn ids(text: &str) -> BTreeSet<String> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
     let advisories =
         words.filter(|word| word.starts_with("GHSA-") && word.split('-').map(str::len).eq([4; 4]));
     Some(cves(text)).filter(|ids| !ids.is_empty()).unwrap_or_else(|| advisories.map(str::to_owned).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fix_is_partial_if_the_newest_item_about_it_says_so() {
+        let items = [
+            "Complete the fix of CVE-2026-0001.",
+            "Partially fix CVE-2026-0001 and CVE-2026-0002, which also needs a newer library.",
+            "Partial mitigation for CVE-2026-0003.",
+            "CVE-2026-0004 (fixed partly)",
+            "Fix a partial read (CVE-2026-0005).",
+            "Complete the partial fix of CVE-2026-0006.",
+        ];
+        let news = News { items: items.map(|text| (text.into(), "high".into())).into(), ..News::default() };
+        assert_eq!(partly_fixed(&news), ["CVE-2026-0002", "CVE-2026-0003", "CVE-2026-0004"]);
+    }
 }

@@ -21,7 +21,7 @@ json '.verdicts[0] | .id == "CVE-2099-0002" and (.next | contains("Ubuntu Pro"))
 json '.updates[0].packages == [] and .gaps == []'
 rm "$ADVISORIES"/*
 
-deb served-common 1.0-1ubuntu0.2 'Fix CVE-2099-0001.'
+deb served-common 1.0-1ubuntu0.2 'Partially fix CVE-2099-0001.'
 mkdir -p linked/{DEBIAN,usr/share/doc/served}
 dpkg-deb --field served_1.0-1_amd64.deb | sed 's/^Version: .*/Version: 1.0-1ubuntu0.2/' > linked/DEBIAN/control
 ln -s ../served-common/changelog.Debian.gz linked/usr/share/doc/served
@@ -29,7 +29,7 @@ dpkg-deb -Znone --build linked . > /dev/null
 publish security served*ubuntu0.2_amd64.deb
 exits 3 suture fix served --advisories "$ADVISORIES" --dry-run --json
 json '.updates[0].holes | keys == ["CVE-2099-0001"]'
-json '[.gaps[].reason | contains("reach back")] == [true]'
+json '.gaps | length == 2 and any(.reason | contains("reach back")) and any(.reason | contains("CVE-2099-0001 partial"))'
 
 export CODENAME=later
 os_release ubuntu 40.04 later
