@@ -45,7 +45,6 @@ fn path_with(version: &str) -> String {
     let prefix = match version {
         INSTALLED => return path,
         DEBIAN if Path::new("/usr/lib/go-1.19").exists() => PathBuf::from("/usr/lib/go-1.19"),
-        "1.27.3" => foreign("toolchain", &[&format!("go{version}")]),
         _ => foreign("conda", &[&format!("go-nocgo={version}")]),
     };
     format!("{}/bin:{path}", prefix.display())
@@ -179,9 +178,8 @@ scenarios! {
     deep_1_24: "1.24.13", STRIPPED, 10;
     deep_1_25: "1.25.10", STRIPPED, 10;
     deep_1_26: "1.26.3", "-buildmode=pie -ldflags=-s", 10;
-    deep_1_27: "1.27.3", STRIPPED, 10;
     deep_soak_1_19: DEBIAN, STRIPPED, 5000;
-    deep_soak_1_27: "1.27.3", STRIPPED, 5000;
+    deep_soak_1_27: INSTALLED, STRIPPED, 5000;
 }
 
 #[test]

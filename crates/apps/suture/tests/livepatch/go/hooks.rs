@@ -110,7 +110,7 @@ fn hooks_run_around_each_switch_and_can_refuse_it() {
 
 #[test]
 fn deep_hooks_in_each_version() {
-    for version in [DEBIAN, "1.21.13", "1.22.12", "1.23.12", "1.24.13", "1.25.10", "1.27.3"] {
+    for version in [DEBIAN, "1.21.13", "1.22.12", "1.23.12", "1.24.13", "1.25.10", "1.26.3"] {
         run_in_order(version, 25);
     }
 }

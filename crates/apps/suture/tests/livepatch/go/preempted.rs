@@ -55,7 +55,7 @@ fn goroutines_in_queues_keep_their_place() {
 
 #[test]
 fn deep_goroutines_in_queues_keep_their_place_in_other_versions() {
-    for version in [DEBIAN, "1.23.12", "1.27.3"] {
+    for version in [DEBIAN, "1.23.12", "1.26.3"] {
         switches(version, 40);
     }
 }

@@ -83,7 +83,7 @@ fn live_objects_get_the_stated_values_and_new_ones_their_own() {
 
 #[test]
 fn deep_new_state_in_each_version() {
-    ["1.21.13", "1.22.12", "1.23.12", "1.24.13", "1.25.10", "1.27.3"].into_iter().for_each(new_state);
+    ["1.21.13", "1.22.12", "1.23.12", "1.24.13", "1.25.10", "1.26.3"].into_iter().for_each(new_state);
 }
 
 /// Statements about `p *T`, which has the new field `n`, and why each is refused.

@@ -105,7 +105,7 @@ fn a_shadow_field_lives_exactly_as_long_as_its_object() {
 
 #[test]
 fn deep_shadow_fields_in_each_version() {
-    ["1.21.13", "1.22.12", "1.23.12", "1.24.13", "1.25.10", "1.27.3"].into_iter().for_each(shadow_fields);
+    ["1.21.13", "1.22.12", "1.23.12", "1.24.13", "1.25.10", "1.26.3"].into_iter().for_each(shadow_fields);
 }
 
 const ASKS: &str = r#"package main

@@ -94,7 +94,7 @@ fn only_a_template_that_other_code_has_escaped_is_old_state() {
 
 #[test]
 fn deep_each_version_of_go_shows_its_used_templates() {
-    for version in [DEBIAN, "1.21.13", "1.23.12", "1.25.10", "1.27.3"] {
+    for version in [DEBIAN, "1.21.13", "1.23.12", "1.25.10", "1.26.3"] {
         only_a_used_template_counts(&built(version, "own"));
     }
 }

@@ -90,7 +90,8 @@ fn a_jvm_is_not_protected_while_results_of_old_code_live() {
 
 #[test]
 fn deep_old_results_are_found_in_each_java() {
-    for (version, collector) in [("11", "-XX:+UseG1GC"), ("21", "-XX:+UseParallelGC"), ("25", "-XX:+UseZGC")]
+    for (version, collector) in
+        [("11", "-XX:+UseG1GC"), ("21", "-XX:+UseParallelGC"), (INSTALLED, "-XX:+UseZGC")]
     {
         old_results(version, &["-XX:-UseSerialGC", collector]);
     }
@@ -167,7 +168,7 @@ fn a_loop_counts_however_it_waits_and_only_until_its_old_threads_have_left() {
     let bytes = std::fs::read(&pair.delta).unwrap();
     let facts = suture_bundle::Facts::of(&format::read(&bytes).unwrap(), &format::id(&bytes), bytes.len());
     assert!(facts.already_run.is_empty() && facts.notes[0].contains("of a loop"), "{facts:?}");
-    for version in [INSTALLED, "21"] {
+    for version in ["17", "21", INSTALLED] {
         let mut target = start(version, &pair.old, &[]);
         assert_eq!(target.ask("Login"), "15");
         let applied = pair.operate(&["apply"], &target, &LONG);
@@ -417,9 +418,9 @@ fn a_call_that_starts_during_the_switch_waits_for_the_new_code() {
 }
 
 #[test]
-fn deep_a_call_waits_for_the_switch_in_newer_javas() {
+fn deep_a_call_waits_for_the_switch_in_other_javas() {
     a_call_starts_during_the_switch("21");
-    a_call_starts_during_the_switch("25");
+    a_call_starts_during_the_switch("17");
 }
 
 #[test]

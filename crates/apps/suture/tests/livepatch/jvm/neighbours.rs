@@ -82,7 +82,7 @@ fn an_agent_that_comes_later_and_brings_the_old_class_back_ends_the_protection()
 
 #[test]
 fn deep_a_later_agent_is_noticed_in_each_java() {
-    for version in ["11", "21", "25"] {
+    for version in ["11", "17", "21"] {
         a_later_agent_ends_the_protection(version);
     }
 }

@@ -86,7 +86,7 @@ fn what_a_first_fix_has_added_is_old_code_if_the_second_changes_it() {
 
 #[test]
 fn deep_what_a_first_fix_has_added_is_found_in_each_version() {
-    for (version, way) in [(OLDEST, "replace"), ("11", "base"), ("21", "revert"), ("25", "base")] {
+    for (version, way) in [(OLDEST, "replace"), ("11", "base"), ("21", "revert"), ("17", "base")] {
         second_fix(version, [way; 4]);
     }
 }
@@ -146,7 +146,7 @@ public class Main {
 fn deep_virtual_threads_are_counted_or_the_process_is_not_protected() {
     let pair = jars(VIRTUAL, 8);
     pair.diff();
-    for (version, is_tracked) in [("21", true), ("25", true), ("25", false)] {
+    for (version, is_tracked) in [("21", true), (INSTALLED, true), (INSTALLED, false)] {
         let tracking = if is_tracked { "-Xcheck:jni" } else { "-Djdk.trackAllThreads=false" };
         let options =
             ["-Djdk.virtualThreadScheduler.parallelism=2", "-XX:+DisplayVMOutputToStderr", tracking];

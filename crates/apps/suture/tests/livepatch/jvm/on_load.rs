@@ -54,7 +54,7 @@ fn a_class_gets_other_fields_constants_and_supertypes_when_it_loads() {
 
 #[test]
 fn deep_a_class_is_fixed_on_load_in_other_versions_of_java() {
-    [(OLDEST, 8), ("25", 17)].into_iter().for_each(fixed_on_load);
+    [(OLDEST, 8), ("17", 17)].into_iter().for_each(fixed_on_load);
 }
 
 #[test]

@@ -138,7 +138,7 @@ fn in_the_oldest_java() {
 
 #[test]
 fn deep_in_each_java() {
-    for (version, release) in [("11", 11), ("21", 8), ("21", 17), ("25", 17)] {
+    for (version, release) in [("11", 11), ("21", 8), ("21", 17), ("17", 17)] {
         answers_as_the_fixed_jar(version, release);
     }
 }
