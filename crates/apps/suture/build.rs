@@ -28,6 +28,8 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-env-changed=SUTURE_DYNAMIC");
     println!("cargo::rerun-if-env-changed=SUTURE_PIE");
     println!("cargo::rustc-check-cfg=cfg(linked_statically)");
+    // Some compilers don't ask for one, and computing a substitute would delay each scan.
+    argument("-Wl,--build-id");
     if env::var("CARGO_CFG_TARGET_ARCH").is_ok_and(|cpu| cpu == "x86_64") {
         argument("-Wl,--entry=suture_start");
     }

@@ -58,8 +58,7 @@ pub fn compare<'d>(old: &Build<'d>, new: &Build<'d>, debug: Debug<'_, 'd>, optio
     let mut obstacles = preconditions::preconditions(old, new);
     obstacles.extend(build_id::check(old, new));
     obstacles.extend(preconditions::unlike(debug));
-    obstacles
-        .extend(base_patches::preconditions(&old.build_id().map_or_default(hex::encode), &options.below));
+    obstacles.extend(base_patches::preconditions(&old.id().unwrap_or_default(), &options.below));
     if !obstacles.is_empty() {
         return refused(Report::default(), obstacles);
     }

@@ -22,6 +22,7 @@ const ENDIAN: LittleEndian = LittleEndian;
 /// One linked ELF executable or shared library.
 #[derive(Debug)]
 pub struct Build<'d> {
+    file: &'d [u8],
     kind: BuildKind,
     entry: u64,
     segments: Vec<Segment>,
@@ -118,6 +119,7 @@ impl<'d> Build<'d> {
         };
         let interpreted = segments.iter().any(|s| s.kind == elf::PT_INTERP.0);
         let mut build = Self {
+            file: data,
             kind: kind(header, interpreted, &sections, data)?,
             entry: header.e_entry(ENDIAN),
             by_address: by_address(&symbols),
@@ -196,6 +198,11 @@ impl<'d> Build<'d> {
     /// GNU build-id.
     pub fn build_id(&self) -> Option<&'d [u8]> {
         self.id.map(|(_, id)| id)
+    }
+
+    /// The id by which a process is known to run it, in hex: the build-id, or else a digest of its content.
+    pub fn id(&self) -> Option<String> {
+        self.build_id().map(hex::encode).or_else(|| crate::notes::identity(self.file)?.build_id)
     }
 
     /// Virtual address of the build-id's bytes.

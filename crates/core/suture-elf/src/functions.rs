@@ -11,7 +11,6 @@ use crate::error::ElfError;
 /// The functions of one build, sorted by address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FunctionNames<'d> {
-    build_id: Option<&'d [u8]>,
     functions: Vec<Function<'d>>,
 }
 
@@ -40,12 +39,7 @@ impl<'d> FunctionNames<'d> {
             .collect();
         functions.sort_unstable();
         functions.dedup_by_key(|function| function.address);
-        Ok(Self { build_id: file.build_id().ok().flatten(), functions })
-    }
-
-    /// GNU build-id.
-    pub fn build_id(&self) -> Option<&'d [u8]> {
-        self.build_id
+        Ok(Self { functions })
     }
 
     /// The linkage name of the function at the link-time `address`, and the offset into it.

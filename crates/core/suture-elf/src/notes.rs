@@ -1,11 +1,12 @@
-//! The identity of a build, from its note segments. A file and a process give the same.
+//! The identity of a build, from its note segments or else from its content.
 
-use object::read::elf::{ElfFile64, ProgramHeader as _};
-use object::{LittleEndian, Object as _, ObjectSection as _, elf};
+use object::read::elf::{ElfFile64, FileHeader as _, ProgramHeader as _, SectionHeader as _};
+use object::{LittleEndian, ReadRef, elf};
 use sha2::{Digest as _, Sha256};
 
 /// Longest build-id; they have 8, 16 or 20 bytes.
 const BUILD_ID_LEN_MAX: usize = 64;
+const LOADED_BYTES_MAX: u64 = 1 << 30;
 const NOTE_GNU_BUILD_ID: u32 = 3;
 const NOTE_GO_BUILD_ID: u32 = 4;
 /// The last part of a Go build ID is a hash of the whole file.
@@ -48,19 +49,35 @@ pub fn identity(file: &[u8]) -> Option<Identity> {
     Some(Identity { build_id: build_id(&notes.collect::<Vec<_>>()).or_else(|| content_id(file)), is_library })
 }
 
-/// The id of a Go program that was linked with `-buildid=`: a digest of all that is loaded from its file.
-pub fn content_id(file: &[u8]) -> Option<String> {
-    let parsed = ElfFile64::<LittleEndian>::parse(file).ok()?;
-    parsed.section_by_name(".go.buildinfo")?;
-    let (mut digest, mut left) = (Sha256::new(), file.len());
-    for section in parsed.sections().filter(|section| section.address() != 0) {
-        let data = section.data().ok()?;
+/// The id of a file without a build-id: a digest of all that is loaded from it. `strip` doesn't change it.
+/// `None` if the file has no section headers, or loads more than 1 GiB.
+pub fn content_id<'d>(file: impl ReadRef<'d>) -> Option<String> {
+    let header = elf::FileHeader64::<LittleEndian>::parse(file).ok()?;
+    let table = header.sections(LittleEndian, file).ok()?;
+    // Stored deltas name Go programs by a digest of all their bytes.
+    let is_go = table.section_by_name(LittleEndian, b".go.buildinfo").is_some();
+    let (mut digest, mut left) = (None::<Sha256>, file.len().ok()?.min(LOADED_BYTES_MAX));
+    for section in table.iter().filter(|section| section.sh_addr(LittleEndian) != 0) {
         // Sections that overlap could take any time.
-        left = left.checked_sub(data.len())?;
-        digest.update([section.address(), section.size()].map(u64::to_le_bytes).as_flattened());
-        digest.update(data);
+        left = left.checked_sub(section.file_range(LittleEndian).map_or(0, |(_, len)| len))?;
+        let (data, digest) = (section.data(LittleEndian, file).ok()?, digest.get_or_insert_default());
+        let place = [section.sh_addr(LittleEndian), section.sh_size(LittleEndian)];
+        digest.update(place.map(u64::to_le_bytes).as_flattened());
+        if section.sh_type(LittleEndian) == elf::SHT_DYNSYM && !is_go {
+            data.as_chunks().0.iter().for_each(|symbol| digest.update(without_section(*symbol)));
+        } else {
+            digest.update(data);
+        }
     }
-    Some(hex::encode(&digest.finalize()[..GO_CONTENT_ID_LEN]))
+    Some(hex::encode(&digest?.finalize()[..GO_CONTENT_ID_LEN]))
+}
+
+/// An `Elf64_Sym` with the same number for each ordinary section, since `strip` renumbers them.
+fn without_section(mut symbol: [u8; 24]) -> [u8; 24] {
+    if (1..elf::SHN_LORESERVE).contains(&u16::from_le_bytes([symbol[6], symbol[7]])) {
+        [symbol[6], symbol[7]] = [1, 0];
+    }
+    symbol
 }
 
 /// Walks `Elf64_Nhdr` records: three words (name length, content length, kind), the name and the

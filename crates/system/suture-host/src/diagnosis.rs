@@ -114,7 +114,7 @@ pub fn examine(named: &Path) -> Result<Diagnosis, Failure> {
         ready: can_be_made && is_open,
         process,
         file: path.display().to_string(),
-        build_id: build.ok().and_then(|build| build.build_id().map(hex::encode)),
+        build_id: build.ok().and_then(|build| build.id()),
         package,
         go,
         jars: None,

@@ -10,6 +10,7 @@ use suture_livepatch::install::{self, Installation, Order};
 use suture_livepatch::link::{ImageLayout, Resolver, Value};
 use suture_livepatch::maps::Mapping;
 use suture_livepatch::memory::Memory;
+use suture_livepatch::modules::Module;
 use suture_livepatch::outcome::Refusal;
 
 use crate::arch::stubs;
@@ -26,6 +27,14 @@ impl TargetProcess {
     /// Its memory, for reading.
     pub fn memory(&self) -> &dyn Memory {
         &self.memory
+    }
+
+    /// The first mapping of a module's file.
+    pub fn first_mapping(&self, module: &Module) -> io::Result<&Mapping> {
+        let mut mappings = self.maps.iter().filter(|mapping| mapping.range.end > module.range.start);
+        Ok(mappings
+            .find(|mapping| mapping.path.as_ref() == Some(&module.path))
+            .ok_or(io::ErrorKind::NotFound)?)
     }
 
     /// Opens the regular file behind a mapping, never another that has taken its path. A deleted

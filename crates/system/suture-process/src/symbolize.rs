@@ -29,7 +29,7 @@ pub(crate) fn name(target: &TargetProcess, stack: &mut [FrameText]) {
         }
         let Some(file) = read(target, module) else { continue };
         let Ok(names) = FunctionNames::read(&file) else { continue };
-        if names.build_id().map(hex::encode) != module.build_id {
+        if suture_elf::notes::identity(&file).and_then(|own| own.build_id) != module.build_id {
             continue;
         }
         for (depth, frame) in own {

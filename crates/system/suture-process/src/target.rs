@@ -5,7 +5,7 @@ use std::io;
 use suture_delta::model::{JUMP_LEN, Range};
 use suture_elf::Build;
 use suture_livepatch::drift::{self, Drift};
-use suture_livepatch::image::{self, ImageError, ImageState, PatchImage, RecordedSite};
+use suture_livepatch::image::{self, ImageError, ImageState, PatchImage, RecordedCopy, RecordedSite};
 use suture_livepatch::maps::{self, Mapping};
 use suture_livepatch::memory::{Memory as _, Paged};
 use suture_livepatch::modules::{self, Module};
@@ -55,13 +55,7 @@ impl TargetProcess {
         let text = proc::read_text(thread, "maps").map_err(denied(pid))?;
         let maps = maps::parse(&text).map_err(|error| Refusal::Unsupported(error.to_string()))?;
         let auxv = proc::read(thread, "auxv").map_err(refused)?;
-        let mut modules = modules::find(&maps, &Paged::new(&memory), &auxv);
-        if let Some(program) =
-            modules.iter_mut().find(|module| module.is_executable && module.build_id.is_none())
-            && modules::foreign_runtime(std::slice::from_ref(program), &memory).is_some()
-        {
-            program.build_id = crate::content_id::of_program(thread);
-        }
+        let modules = modules::find(&maps, &Paged::new(&memory), &auxv);
         let mut target = Self {
             pid,
             start,
@@ -182,6 +176,17 @@ impl TargetProcess {
         })
     }
 
+    /// A patched module keeps the id in its patch's record, because its file may be deleted or changed by now.
+    fn id_without_note(&self, module: &Module) -> Option<String> {
+        let copy = Some(RecordedCopy::of(module, module.mark));
+        if let Some(image) = self.images.iter().find(|image| image.record.copy == copy) {
+            return Some(image.record.build_id.clone());
+        }
+        let mapping = self.first_mapping(module).ok().filter(|_| !is_image_name(&module.path))?;
+        crate::content_id::of(self.mapped_file(mapping).ok()?)
+    }
+
+    /// Reads the patch images, and identifies the modules that have no build-id.
     fn find_images(&mut self) {
         let is_image =
             |mapping: &&Mapping| mapping.offset == 0 && mapping.path.as_deref().is_some_and(is_image_name);
@@ -190,6 +195,11 @@ impl TargetProcess {
             match image::decode(&self.memory, mapping.range.start, &mut room) {
                 Ok(image) => self.images.push(image),
                 Err(error) => self.unreadable.push(error),
+            }
+        }
+        for at in 0..self.modules.len() {
+            if self.modules[at].build_id.is_none() {
+                self.modules[at].build_id = self.id_without_note(&self.modules[at]);
             }
         }
         (self.lost, self.images) =

@@ -314,7 +314,6 @@ fn unsuitable_builds() {
         ("gcc -O2 -g", "gcc -O2 -g", "no-relocations"),
         (whole.as_str(), "gcc -O2 -g -ffunction-sections -fdata-sections", "unlike-builds"),
         ("gcc -O2 -Wl,--emit-relocs", "gcc -O2 -Wl,--emit-relocs", "no-debug-info"),
-        (&format!("{whole} -Wl,--build-id=none"), &format!("{whole} -Wl,--build-id=none"), "no-build-id"),
         (&format!("{whole} -no-pie -fno-pie"), whole.as_str(), "wrong-architecture"),
         (&format!("{whole} -O1"), whole.as_str(), "unlike-builds"),
     ];

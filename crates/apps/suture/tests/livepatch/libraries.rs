@@ -123,6 +123,32 @@ fn the_addends_of_a_marked_plt_are_ignored() {
     whole_scenario(&pair, pair.start_host(C_HOST, "gcc -O2"));
 }
 
+#[test]
+fn a_stripped_library_without_a_build_id_is_known_by_its_content() {
+    let pair = Pair::build("c/library.c", "gcc -O2 -shared -fPIC -Wl,--build-id=none");
+    pair.diff();
+    let [host, library] = ["host", "libfixture.so"].map(|name| pair.directory().join(name));
+    drop(pair.start_host(C_HOST, "gcc -O2"));
+    let start_with = |build| {
+        std::fs::remove_file(&library).unwrap();
+        crate::support::run(Command::new("strip").arg(build).arg("-o").arg(&library));
+        Target::start(Command::new(&host))
+    };
+    let ran = pair.operate(&["apply"], &start_with(&pair.new), &[]);
+    assert_eq!((ran.code(), ran.exit), ("wrong-build", Some(4)), "{ran:?}");
+    let mut target = start_with(&pair.old);
+    let mut account = Account { calls: 0, total: 100, new_calls: 0 };
+    account.ask_all(&mut target, false);
+    account.go_through(&pair, &mut target);
+    assert_eq!(pair.operate(&["apply"], &target, &[]).outcome(), "done");
+    // Without its section headers, the file has no id any more. The patch's record still has it.
+    let file = std::fs::File::options().write(true).open(&library).unwrap();
+    std::os::unix::fs::FileExt::write_all_at(&file, &[0; 8], 0x28).unwrap();
+    assert_eq!(pair.state(&target), "on");
+    assert_eq!(pair.operate(&["revert"], &target, &[]).outcome(), "done");
+    account.ask_all(&mut target, false);
+}
+
 /// An upgrade puts another build under the library's name; what is mapped counts.
 #[test]
 fn a_library_of_which_another_build_has_the_name_on_disk() {

@@ -171,8 +171,9 @@ pub(super) fn has_apply_hook(same: &Same<'_, '_, '_>) -> bool {
 fn build_ref(build: &Build<'_>, name: &str) -> BuildRef {
     const PT_LOAD: u32 = 1;
     let loaded = || build.segments().iter().filter(|segment| segment.kind == PT_LOAD);
+    let start = loaded().map(|segment| segment.address).min().unwrap_or(0);
     BuildRef {
-        build_id: build.build_id().map_or_default(hex::encode),
+        build_id: build.id().unwrap_or_default(),
         name: name.to_owned(),
         kind: match build.kind() {
             ElfKind::Executable => model::BuildKind::Executable,
@@ -180,9 +181,9 @@ fn build_ref(build: &Build<'_>, name: &str) -> BuildRef {
             ElfKind::SharedLibrary => model::BuildKind::SharedLibrary,
         },
         image: Range {
-            start: loaded().map(|segment| segment.address).min().unwrap_or(0),
+            start,
             end: loaded().map(|segment| segment.address + segment.size).max().unwrap_or(0),
         },
-        build_id_address: build.build_id_address().unwrap_or(0),
+        build_id_address: build.build_id_address().unwrap_or(start),
     }
 }

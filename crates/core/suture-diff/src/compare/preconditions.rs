@@ -73,7 +73,7 @@ pub(crate) fn of_build(which: &str, build: &Build<'_>) -> Vec<Refusal> {
         let help = "link without --pack-dyn-relocs=android, and make the objects without -Wa,--crel";
         refuse(RefusalCode::UnsupportedRelocation, &message, help);
     }
-    if build.build_id().is_none() {
+    if build.id().is_none() {
         let message = format!("the {which} has no build-id");
         refuse(RefusalCode::NoBuildId, &message, "link with -Wl,--build-id");
     }

@@ -98,7 +98,7 @@ pub fn disassemble(
     old: Option<&Build<'_>>,
 ) -> Result<Vec<FunctionCode>, DisassemblyError> {
     if let Some(build) = old {
-        let found = hex::encode(build.build_id().unwrap_or_default());
+        let found = build.id().unwrap_or_default();
         if found != delta.meta.old.build_id {
             return Err(DisassemblyError::OtherBuild { wanted: delta.meta.old.build_id.clone(), found });
         }

@@ -1,8 +1,7 @@
 //! Finds running code for which a newer package version exists.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::SystemTime;
 
 use serde::Serialize;
@@ -88,7 +87,7 @@ pub fn mark(processes: &mut [Process], fixes: &[Fix]) -> Result<(), Failure> {
     let paths = processes.iter().flat_map(|process| process.builds.iter().map(|build| on_disk(&build.path)));
     let paths: BTreeSet<PathBuf> = paths.collect();
     let on_disk_now: BTreeMap<PathBuf, String> =
-        paths.iter().filter_map(|file| Some((file.clone(), build_id(file)?))).collect();
+        paths.iter().filter_map(|file| Some((file.clone(), crate::software::build_id(file)?))).collect();
     let is_buildable = host::manager() == Some(PackageManager::Apt);
     let installed = installed(&Vec::from_iter(paths), is_buildable)?;
     // Many processes run one build, and its update is downloaded once.
@@ -143,11 +142,4 @@ fn installed(files: &[PathBuf], has_apt: bool) -> Result<BTreeMap<PathBuf, Insta
 
 fn on_disk(path: &str) -> PathBuf {
     PathBuf::from(path.strip_suffix(DELETED).unwrap_or(path))
-}
-
-/// The build-id of a file.
-fn build_id(file: &Path) -> Option<String> {
-    let content = fs::read(file).ok()?;
-    let names = suture_elf::functions::FunctionNames::read(&content).ok()?;
-    names.build_id().map(hex::encode)
 }

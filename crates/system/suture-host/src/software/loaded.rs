@@ -6,13 +6,12 @@ use suture_jvm::Jvm;
 use suture_process::TargetProcess;
 
 use super::jars;
-use super::system::first_mapping;
 
 /// The program, library or jar of a process that has this build-id. A jar inside another is not found.
 pub fn open_loaded(pid: i32, build: &str) -> Option<File> {
     let target = TargetProcess::examine(pid).ok()?;
     if let Some(module) = target.modules.iter().find(|module| module.build_id.as_deref() == Some(build)) {
-        return target.mapped_file(first_mapping(&target, module).ok()?).ok();
+        return target.mapped_file(target.first_mapping(module).ok()?).ok();
     }
     let mut files = Jvm::of(pid)?.sources().archives.into_iter().map(|archive| archive.file);
     files.find(|file| jars::open(file).is_ok_and(|jar| jar.build_id() == build))

@@ -111,7 +111,7 @@ impl Settings {
 
     /// Gives a file its contents. Each unknown part becomes a stated component or a gap.
     ///
-    /// `digest` stands in for a missing build-id.
+    /// The settings name a file by its build-id or by its `digest`.
     pub(super) fn complete(
         &self,
         blank: &LoadedFile,
@@ -119,16 +119,16 @@ impl Settings {
         digest: impl FnOnce() -> String,
     ) -> LoadedFile {
         let (components, unknown, linked) = contents.into_parts();
-        let build =
-            std::cell::LazyCell::new(|| if blank.build.is_empty() { digest() } else { blank.build.clone() });
+        let digest = std::cell::LazyCell::new(digest);
+        let names_it =
+            |name: &str| name.eq_ignore_ascii_case(&blank.build) || name.eq_ignore_ascii_case(&digest);
         let mut file = LoadedFile { components, linked, ..blank.clone() };
         for Unknown { part, reason, remedy } in unknown {
             let remedy = match remedy {
                 Remedy::Advice(advice) => advice.to_owned(),
                 Remedy::State(identifier) => {
                     let part = part.as_deref();
-                    let entries =
-                        self.versions.iter().filter(|entry| entry.build.eq_ignore_ascii_case(&build));
+                    let entries = self.versions.iter().filter(|entry| names_it(&entry.build));
                     let stated: Vec<_> =
                         entries.filter_map(|entry| entry.component(identifier, part)).collect();
                     if !stated.is_empty() {
@@ -137,7 +137,7 @@ impl Settings {
                     }
                     format!(
                         "add these lines to {FILE}: `[[version]]`, `build = \"{}\"`, {}, `version = \"VERSION\"`",
-                        *build,
+                        if blank.build.is_empty() { &*digest } else { &blank.build },
                         identifier.stated_keys(part)
                     )
                 }
@@ -225,6 +225,8 @@ mod tests {
             (1, "1.2", 0)
         );
         assert!(other.gaps[0].remedy.contains("`build = \"cd34\"`"), "{other:?}");
+        let identified = LoadedFile { build: "ef56".into(), ..LoadedFile::default() };
+        assert_eq!(settings.complete(&identified, contents, || "ab12".into()).gaps, []);
     }
 
     #[test]

@@ -10,7 +10,6 @@ use suture_fleet_api::software::{Gap, LoadedFile, Service};
 use suture_identify::packages::{Database, Installation, Replaced};
 use suture_identify::{Contents, InstalledJdk};
 use suture_jvm::{Archive, Jvm, Sources, Window};
-use suture_livepatch::maps::Mapping;
 use suture_livepatch::modules::Module;
 use suture_process::TargetProcess;
 
@@ -90,7 +89,7 @@ impl<'s> System<'s> {
 
     fn jdk(&self, target: &TargetProcess) -> Option<InstalledJdk> {
         let library = target.modules.iter().find(|module| module.name.starts_with("libjvm.so"))?;
-        let mapping = first_mapping(target, library).ok()?;
+        let mapping = target.first_mapping(library).ok()?;
         let file = target.mapped_file(mapping).ok()?;
         let (content, len) = (Window::of(&file).ok()?, file.metadata().ok()?.len());
         // After an upgrade, the `release` file describes another JDK than the one that runs.
@@ -107,7 +106,7 @@ impl<'s> System<'s> {
         jvm: Option<&Sources>,
         jdk: Option<&InstalledJdk>,
     ) -> io::Result<Vec<LoadedFile>> {
-        let mapping = first_mapping(target, module)?;
+        let mapping = target.first_mapping(module)?;
         let (file, settings) = (target.mapped_file(mapping)?, self.settings);
         let mut found = self.identify(target.pid, &blank.path, &file, mapping.deleted, jdk, || {
             let contents = Contents::of_elf(&Window::of(&file)?, file.metadata()?.len());
@@ -213,11 +212,6 @@ impl<'s> System<'s> {
             .unwrap_or(path)
             .replace(DELETED, "")
     }
-}
-
-pub(super) fn first_mapping<'t>(target: &'t TargetProcess, module: &Module) -> io::Result<&'t Mapping> {
-    let mut mappings = target.mappings().iter().filter(|mapping| mapping.range.end > module.range.start);
-    Ok(mappings.find(|mapping| mapping.path.as_ref() == Some(&module.path)).ok_or(io::ErrorKind::NotFound)?)
 }
 
 /// The classes that a JVM runs although it has none of their jars open or on its class path.
