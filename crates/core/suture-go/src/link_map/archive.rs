@@ -163,6 +163,18 @@ impl<'d> Objects<'d> {
         self.by_name.get(name).into_iter().flatten().filter_map(|place| self.definition(*place))
     }
 
+    /// The definitions that are known by a hash of their content, if they have a `wanted` name.
+    pub(super) fn hashed(&self, wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = Definition<'d>> {
+        let places = self.all.iter().enumerate().flat_map(|(index, object)| {
+            (object.first_of(2)..object.first_of(3)).map(move |symbol| (index, symbol))
+        });
+        places
+            .filter(move |(index, symbol)| {
+                self.all[*index].head(*symbol).is_some_and(|(name, _)| wanted(name))
+            })
+            .filter_map(|place| self.definition(place))
+    }
+
     pub(super) fn names(&self) -> impl Iterator<Item = &'d str> {
         self.by_name.keys().copied()
     }

@@ -70,6 +70,7 @@ pub(super) fn trace<'d>(
     tracer.index_types();
     tracer.place_listed();
     tracer.follow()?;
+    tracer.place_inlined_closures()?;
     tracer.place_other_types()?;
     let code = tracer.by_address.values().filter(|symbol| symbol.kind == SymbolKind::Function);
     for symbol in code.copied().collect::<Vec<_>>() {
@@ -118,6 +119,24 @@ impl<'d> Tracer<'_, 'd> {
                 self.listed.insert(symbol.address, id);
             }
         }
+    }
+
+    /// Go 1.27 knows closures by a hash, and keeps one that only a table of inlined calls names.
+    fn place_inlined_closures(&mut self) -> Result<(), GoError> {
+        let mut left = FxHashMap::<_, Vec<_>>::default();
+        for symbol in self.by_address.values().filter(|symbol| symbol.kind == SymbolKind::Function) {
+            if !self.placed.contains_key(&(symbol.address, symbol.size as u32, "")) {
+                left.entry(symbol.name).or_default().push(*symbol);
+            }
+        }
+        for definition in self.objects.hashed(|name| left.contains_key(name)) {
+            for symbol in &left[definition.name] {
+                if u64::from(definition.size) == symbol.size && self.has(&definition, symbol.address) {
+                    self.place(definition, symbol.address, false);
+                }
+            }
+        }
+        self.follow()
     }
 
     /// Places the types that nothing refers to. Reflection can find them, and a patch must not bring them again.
