@@ -9,6 +9,7 @@
 
 mod cargo;
 mod go;
+mod tools;
 
 use std::collections::BTreeSet;
 use std::env;
@@ -26,11 +27,6 @@ use crate::sandbox::{self, Mount, Sandbox};
 use crate::scratch::Scratch;
 use crate::{Order, Recipe, revision, wrappers};
 
-/// Names more directories that builds may read, separated by colons.
-const MORE_PATHS: &str = "SUTURE_SANDBOX_PATHS";
-/// Programs that are shown wherever `PATH` has them, as the C compilers are.
-const TOOLS: &str =
-    "ar as cargo cmake jar java javac ld ld.lld make mold ninja pkg-config protoc rustc rustup";
 /// Variables that pass into the sandbox, beside the recorded ones and those of Go and cargo.
 const VARIABLES: [&str; 6] = ["HOME", "USER", "LOGNAME", "LC_ALL", "TZ", "JAVA_HOME"];
 /// Files that `go` and `cargo` write when they fetch.
@@ -166,7 +162,7 @@ impl Isolated {
         if !Recipe::has_written(&self.source) {
             cargo::show(&mut sandbox, scratch, &self.source, &home)?;
         }
-        show_tools(&mut sandbox, scratch, &home);
+        tools::show(&mut sandbox, scratch, &home);
         if let Some(go) = &self.go {
             go.show(&mut sandbox, scratch)?;
         }
@@ -221,27 +217,6 @@ fn describe_user(sandbox: &mut Sandbox, scratch: &Scratch, home: &Path) -> io::R
         add_file(sandbox, scratch, Path::new(place), text)?;
     }
     Ok(())
-}
-
-fn show_tools(sandbox: &mut Sandbox, scratch: &Scratch, home: &Path) {
-    for path in env::var_os(MORE_PATHS).iter().flat_map(env::split_paths) {
-        sandbox.show(&path);
-    }
-    for (tool, sign, parts) in
-        [("rustc", "lib/rustlib", "lib"), ("javac", "lib/modules", "bin conf lib release")]
-    {
-        let real = wrappers::find(tool).and_then(|path| path.canonicalize().ok()).unwrap_or_default();
-        if let Some(prefix) = real.ancestors().nth(2).filter(|prefix| prefix.join(sign).exists()) {
-            parts.split(' ').for_each(|part| sandbox.show(&prefix.join(part)));
-        }
-    }
-    let compilers = wrappers::compilers(&scratch.wrappers()).into_iter().map(|(_, path)| path);
-    for tool in TOOLS.split(' ').filter_map(wrappers::find).chain(compilers) {
-        sandbox.show(&tool);
-    }
-    if scratch.tree().join("pom.xml").exists() {
-        sandbox.show(&home.join(".m2/repository"));
-    }
 }
 
 /// Copies the tracked files around a tree that is part of a repository. Builds read its revision and its other modules.

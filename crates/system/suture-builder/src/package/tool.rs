@@ -67,7 +67,7 @@ pub(super) fn cause(said: &str) -> Result<String, BuildError> {
 }
 
 /// The output of a query, whatever its exit code: tools fail if they know only a part of the answer.
-pub(super) fn query(command: &mut Command) -> Result<String, BuildError> {
+pub(crate) fn query(command: &mut Command) -> Result<String, BuildError> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command.env("LC_ALL", "C.UTF-8").env_remove("LANGUAGE").stdin(Stdio::null()).output();
     let output = output.map_err(BuildError::doing(format!("running `{name}`")))?;
