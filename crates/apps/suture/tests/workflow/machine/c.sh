@@ -28,6 +28,7 @@ c_daemon() { c_source "$2" | cc -O2 -o "$1" -x c -; }
 
 # Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] [UPSTREAM=DIRECTORY] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
 # The upstream source is the C files in UPSTREAM, or else answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
+# Like a build root, it uses only Debian's tools.
 c_package() {
   local release=${1%%-*} patch
   local tree=$WORK/$1/cserver-$release
@@ -58,7 +59,7 @@ binary binary-arch:
 	dpkg-deb --root-owner-group --build debian/tmp ..
 END
   [ -z "${RULES:-}" ] || printf '\t%s\n' "$RULES" >> "$tree/debian/rules"
-  (cd "$tree" && dpkg-source --build . && debian/rules binary) >> /var/log/c-package.log 2>&1
+  (cd "$tree" && PATH=/usr/bin:/bin && dpkg-source --build . && debian/rules binary) >> /var/log/c-package.log 2>&1
   rm -r "$tree"
 }
 
@@ -84,7 +85,7 @@ cache_base_system() {
     find /var/lib/dpkg/info \( -name "$package.list" -o -name "$package:amd64.list" \) -exec cat {} +
   done | sed -E 's,^/(bin|lib|lib64|sbin)/,/usr&,' | grep ^/usr/ |
     grep -vE '/(doc|gconv|info|share/locale|man|auto/Encode/[A-Z]{2}|Collate)/|/lto1$|lto-dump|san\.a$' > "$base.files"
-  { grep -E '/bin/|/cc1$' "$base.files" | xargs ldd 2> /dev/null || true; } | awk '$2 == "=>" { print $3 }' | sort -u |
+  { grep -E '/bin/|/cc1$' "$base.files" | LD_LIBRARY_PATH=/usr/lib/x86_64-linux-gnu xargs ldd 2> /dev/null || true; } | awk '$2 == "=>" { print $3 }' | sort -u |
     while read -r library; do echo "/usr${library#/usr}" && realpath "$library"; done > "$base.libraries"
   sort -u "$base".{files,libraries} | cut -c 2- | tar --create --file "/var/cache/suture/roots/base-$CODENAME.tar" \
     --directory "$base" . --directory / --ignore-failed-read --no-recursion --files-from -

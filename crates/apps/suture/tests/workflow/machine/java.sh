@@ -1,5 +1,8 @@
 # Jars with Maven's records, and a daemon in Java.
 # shellcheck shell=bash
+# Debian's JDK runs the daemons, because its libraries belong to a package. The one on `PATH` may be newer.
+JDK=$(compgen -G '/usr/lib/jvm/java-*-openjdk-amd64' | tail -n 1)
+compile_java() { "$JDK/bin/javac" -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData "$@"; }
 
 # Usage: [MORE=FILES] java_jar ARTIFACT VERSION CLASS < SOURCE   Makes ARTIFACT-VERSION.jar of the group org.example.
 java_jar() {
@@ -10,7 +13,7 @@ java_jar() {
   printf '%s\n' groupId=org.example "artifactId=$1" "version=$2" > "$record/pom.properties"
   cat > "$tree/$3.java"
   read -ra more <<< "${MORE:-}"
-  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData -cp "$WORK/*" -d "$tree" "$tree/$3.java" "${more[@]}"
+  compile_java -cp "$WORK/*" -d "$tree" "$tree/$3.java" "${more[@]}"
   env -C "$tree" zip --quiet --recurse-paths "$WORK/$1-$2.jar" . --exclude '*.java'
 }
 
@@ -40,11 +43,8 @@ public class Server {
 END
 }
 
-# Usage: start_java ARGUMENT...   Starts Debian's JVM, whose libraries belong to a package.
-start_java() {
-  local installed=(/usr/lib/jvm/java-*-openjdk-amd64/bin/java)
-  start "${installed[0]}" -Xmx32m -XX:-UsePerfData "$@"
-}
+# Usage: start_java ARGUMENT...
+start_java() { start "$JDK/bin/java" -Xmx32m -XX:-UsePerfData "$@"; }
 
 # Usage: [MORE=FILES] maven_release VERSION < SOURCE   Publishes `answer` with its sources, for a stand-in of Maven.
 # There a range stands for the release before its end.
@@ -81,6 +81,6 @@ public class ConsoleLauncher {
   }
 }
 END
-  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData -d "$tree" "$tree"/*.java
+  compile_java -d "$tree" "$tree"/*.java
   env -C "$tree" zip --quiet --recurse-paths "$WORK/repository/junit.jar" org
 }

@@ -14,7 +14,7 @@ END
 # Usage: pack JAR ANSWER BUILDER
 pack() {
   echo "package org.hyperledger.besu.evm; public class Answer { public static String text() { return \"$2\"; } }" > Answer.java
-  javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -J-XX:-UsePerfData -d tree Answer.java
+  compile_java -d tree Answer.java
   printf '%s\n' 'Implementation-Title: besu-evm' "Built-By: $3" > tree/META-INF/MANIFEST.MF
   echo "builder=$3" > tree/git.properties
   env -C tree zip --quiet --recurse-paths "$WORK/$1" .

@@ -34,8 +34,7 @@ advisory CVE-2099-0001 Maven org.example:answer 0 1.0.1
 
 # Usage: serve PORT CLASS [COMMAND...]
 serve() {
-  local installed=(/usr/lib/jvm/java-*-openjdk-amd64/bin/java)
-  PORT=$1 start "${@:3}" "${installed[0]}" -Xmx32m -XX:-UsePerfData -Dport="$1" -cp "$WORK/server-1.0.0.jar:$WORK/answer-1.0.0.jar" "$2"
+  PORT=$1 start "${@:3}" "$JDK/bin/java" -Xmx32m -XX:-UsePerfData -Dport="$1" -cp "$WORK/server-1.0.0.jar:$WORK/answer-1.0.0.jar" "$2"
 }
 all_answer() {
   local port=7001 text

@@ -22,8 +22,7 @@ for version in 1.0.1 1.0.2 1.0.3 1.1.0; do
   advisory "CVE-2099-000$((++number))" Maven org.example:answer 0 $version
   needs_restart "CVE-2099-000$number" org.example:answer 1.0.0..1.0.1
 done
-installed=(/usr/lib/jvm/java-*-openjdk-amd64/bin/java)
-supervised "${installed[0]}" -Xmx32m -XX:-UsePerfData -cp lib/server-1.0.0.jar:lib/answer-1.0.0.jar Server
+supervised "$JDK/bin/java" -Xmx32m -XX:-UsePerfData -cp lib/server-1.0.0.jar:lib/answer-1.0.0.jar Server
 
 exits 3 without bwrap -- suture fix server --yes --restart-with respawn
 prints "it can't be rehearsed"

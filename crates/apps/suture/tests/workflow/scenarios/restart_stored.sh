@@ -10,8 +10,7 @@ cp "$stored/server-1.0.0.jar" .
 cp "$stored"/updates/*/new/answer-1.0.0.jar answer-1.0.1.jar
 ln -s answer-1.0.1.jar answer-1.0.0.jar
 install -D --mode 644 "$stored"/updates/*/old/answer-1.0.0.jar .answer-1.0.0.jar.suture/old
-installed=(/usr/lib/jvm/java-*-openjdk-amd64/bin/java)
-supervised "${installed[0]}" -Xmx32m -XX:-UsePerfData -cp "$PWD/server-1.0.0.jar:$PWD/answer-1.0.0.jar" Server
+supervised "$JDK/bin/java" -Xmx32m -XX:-UsePerfData -cp "$PWD/server-1.0.0.jar:$PWD/answer-1.0.0.jar" Server
 answers fixed
 
 exits 0 suture fix server --undo --restart

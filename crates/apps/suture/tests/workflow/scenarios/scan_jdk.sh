@@ -5,12 +5,11 @@
 java_library 1.0.0 old
 java_daemon
 advisory CVE-2099-0001 Maven org.example:other 0 1
-installed=(/usr/lib/jvm/java-*-openjdk-amd64)
 mkdir -p jdk/lib
-cp -r "${installed[0]}"/{bin,conf} jdk
-cp -r "${installed[0]}"/lib/{server,jvm.cfg,*.so} jdk/lib
-ln -s "${installed[0]}/lib/modules" jdk/lib
-running=$(sed -n 's/^JAVA_VERSION="\(.*\)"/\1/p' "${installed[0]}/release")
+cp -r "$JDK"/{bin,conf} jdk
+cp -r "$JDK"/lib/{server,jvm.cfg,*.so} jdk/lib
+ln -s "$JDK/lib/modules" jdk/lib
+running=$(sed -n 's/^JAVA_VERSION="\(.*\)"/\1/p' "$JDK/release")
 printf '%s\r\n' 'IMPLEMENTOR="Amazon.com Inc."' 'JAVA_VERSION="11.0.2"' > jdk/release
 start jdk/bin/java -Xmx32m -XX:-UsePerfData -cp server-1.0.0.jar:answer-1.0.0.jar Server
 identified 'gaps == [] and ([file("java", "libjvm.so", "libnet.so") | versions] | unique) == [["Corretto 11.0.2"]]'
