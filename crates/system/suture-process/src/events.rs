@@ -73,7 +73,7 @@ impl ProcessEvents {
         // of a message of this length.
         let chosen = [LISTEN.to_ne_bytes(), (FORK | EXEC | EXIT).to_ne_bytes()].concat();
         socket.send(&subscription(&chosen), 0)?;
-        Ok(Self { socket, message: Vec::with_capacity(MESSAGE_LEN) })
+        Ok(Self { socket, message: vec![0; MESSAGE_LEN] })
     }
 
     /// Waits for the next event.
@@ -81,14 +81,12 @@ impl ProcessEvents {
         /// `ENOBUFS`.
         const NO_ROOM: i32 = 105;
         loop {
-            self.message.clear();
-            match self.socket.recv(&mut self.message, 0) {
-                Ok(_) => {}
+            let len = match self.socket.recv(&mut self.message, 0) {
+                Ok(len) => len,
                 Err(error) if error.raw_os_error() == Some(NO_ROOM) => return Ok(ProcessEvent::Lost),
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) => return Err(error),
-            }
-            if let Some(event) = event(&self.message) {
+            };
+            if let Some(event) = event(&self.message[..len]) {
                 return Ok(event);
             }
         }
