@@ -10,7 +10,8 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use serde::Deserialize;
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer};
 use serde_saphyr::DuplicateKeyPolicy;
 use suture_agent::UserLogin;
 use suture_rollout::{Membership, Peer, Quorum};
@@ -30,15 +31,26 @@ const OWN_KEYSPACES: [&str; 4] = ["system", "system_schema", "system_distributed
 pub struct Settings {
     cluster_name: Option<String>,
     rpc_address: Option<String>,
+    #[serde(deserialize_with = "unquoted")]
     native_transport_port: Option<u16>,
+    #[serde(deserialize_with = "unquoted")]
     native_transport_port_ssl: Option<u16>,
     client_encryption_options: Option<Encryption>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
 struct Encryption {
+    #[serde(deserialize_with = "unquoted")]
     enabled: Option<bool>,
+    #[serde(deserialize_with = "unquoted")]
     optional: Option<bool>,
+}
+
+/// Cassandra takes a number or a truth value in quotes too.
+fn unquoted<'de, D: Deserializer<'de>, T: DeserializeOwned>(from: D) -> Result<Option<T>, D::Error> {
+    let text = Option::<String>::deserialize(from)?;
+    text.map(|text| serde_saphyr::from_str(&text).map_err(|_| D::Error::custom("a wrong type"))).transpose()
 }
 
 impl Settings {

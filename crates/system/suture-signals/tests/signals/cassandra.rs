@@ -189,7 +189,9 @@ fn the_settings_name_the_ring_and_lead_to_the_node() {
         ("rpc_address:".to_owned(), "", "give an `address`"),
         (tls.clone(), "", "only clients with TLS"),
         (format!("{tls}  optional: true"), "", "Ok(true)"),
+        (format!("{tls}  optional: 'yes'"), "", "Ok(true)"),
         (format!("{tls}native_transport_port_ssl: 1"), "", "Ok(true)"),
+        (format!("{tls}native_transport_port_ssl: \"1\""), "", "Ok(true)"),
         ("native_transport_port: secret".to_owned(), "", "Err(\"its settings have a mistake in line 2\")"),
         (format!("a: {}", "[".repeat(100_000)), "", "a mistake"),
     ] {
