@@ -155,8 +155,7 @@ pub fn guarded(guard: &str) -> Option<String> {
 /// Name of the class whose table it is.
 pub fn class_of_table(name: &str) -> Option<String> {
     let shown = demangle(name);
-    let (_, class) = shown.split_once('(').filter(|_| is_class_table(name))?;
-    class.strip_suffix(")}").map(str::to_owned)
+    shown.split_once(" for ").filter(|_| is_class_table(name)).map(|(_, class)| class.to_owned())
 }
 
 /// Whether two linkage names are the same, except for the number that LLVM gives a local function

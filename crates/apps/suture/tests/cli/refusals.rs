@@ -140,7 +140,7 @@ fn the_vtable_of_a_class() {
                   __attribute__((noinline)) int Shape::area() { return 1; }\n\
                   Shape *volatile shape = new Shape;\nint main() { return shape->area() + shape->edges(); }\n";
     let change = ("virtual int edges()", "virtual int corners() { return 5; } virtual int edges()");
-    has_place(&refused("g++", source, change, "vtable-changed", "{vtable(Shape)}"), 1);
+    has_place(&refused("g++", source, change, "vtable-changed", "vtable for Shape"), 1);
 }
 
 /// Assembly data needs a type and a size, or the author's decision to keep it.
