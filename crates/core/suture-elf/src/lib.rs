@@ -17,6 +17,7 @@ pub mod linkage_name;
 pub mod notes;
 pub mod relocations;
 pub mod runtime;
+pub mod rust_toolchain;
 mod section;
 pub mod skippable;
 pub mod symbols;

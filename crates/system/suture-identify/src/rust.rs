@@ -18,8 +18,6 @@ const GIT: &[u8] = b"/git/checkouts/";
 const UNIT: &[u8] = b".rs/@/";
 /// It is followed by the version of the compiler, which is that of the standard library.
 const COMPILER: &[u8] = b"rustc version ";
-/// The standard library and its dependencies.
-const OF_TOOLCHAIN: [&str; 3] = ["library/", "/rustc/", "/rust/deps/"];
 
 #[derive(Deserialize)]
 struct Record {
@@ -140,7 +138,7 @@ fn record(elf: &Elf<'_>) -> Option<Record> {
 fn source(before: &[u8]) -> Source {
     let path = String::from_utf8_lossy(before.rsplit(|byte| *byte == 0).next().unwrap_or_default());
     match &*path {
-        path if OF_TOOLCHAIN.iter().any(|start| path.starts_with(start)) => Source::Toolchain,
+        path if path.starts_with("library/") || suture_elf::rust_toolchain::has(path) => Source::Toolchain,
         path if path.contains("/registry/src/") => Source::Registry,
         path if path.starts_with(['/', '.']) || path.contains("vendor/") => Source::Elsewhere,
         _ => Source::Workspace,

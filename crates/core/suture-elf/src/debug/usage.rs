@@ -83,9 +83,7 @@ impl DebugInfo<'_> {
     /// The standard library comes without types. It can't name those of other crates.
     fn is_of_toolchain(&self, unit: u32) -> bool {
         let paths = [self.unit_directory(unit), self.unit_name(unit)].map(Option::unwrap_or_default);
-        paths
-            .iter()
-            .any(|path| ["/rustc/", "/rust/deps/", "/usr/src/rustc-"].iter().any(|own| path.starts_with(own)))
+        paths.iter().any(|path| crate::rust_toolchain::has(path))
     }
 
     /// The entries that use a type or function.
