@@ -177,7 +177,8 @@ impl<C: Code> Formulas<C> {
     pub fn member(&mut self, at: usize) -> Option<(u32, usize)> {
         let instruction = self.code.instructions()[at];
         let (address, len) = (self.address(at), instruction.len());
-        let is_buffer = len == 1 && instruction.index().is_some() && !self.is_in_struct(at);
+        let is_buffer =
+            len == 1 && instruction.index().is_some() && instruction.scale() == 1 && !self.is_in_struct(at);
         let address = if address == OPAQUE { instruction.offset() as u32 } else { address };
         (instruction.is_memory(0) && !is_buffer).then_some((address, len))
     }
