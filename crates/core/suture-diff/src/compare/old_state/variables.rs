@@ -213,8 +213,8 @@ pub(super) fn renumbered(changes: &[Change<'_, '_>]) -> BTreeSet<EntityId> {
 
 /// Refuses a larger allocation whose old objects live on, if other new code has a bound that only fits the new size.
 pub(super) fn outgrown(maker: &Change<'_, '_>, changes: &[Change<'_, '_>]) -> Option<Refusal> {
-    // No allocation is larger, so Rust uses the numbers above as the tags of enums.
-    let number = |source: &Source| source.number().filter(|number| i64::try_from(*number).is_ok());
+    // No address space is larger. Numbers above are the tags of Rust's enums, or the limits of containers.
+    let number = |source: &Source| source.number().filter(|number| *number < 1 << 56);
     let sizes = |Version { program, function, .. }: Version<'_, '_>| -> BTreeSet<u64> {
         let values = program.values(function);
         let calls = values.calls.iter().filter(|(site, _)| program.allocates(function, **site));
