@@ -55,7 +55,10 @@ fn labels<'d>(side: &Side<'_, 'd>) -> Vec<(u64, &'d str)> {
         (symbol.kind == SymbolKind::Untyped || (symbol.kind == SymbolKind::Object && symbol.size == 0))
             && !symbol.name.is_empty()
             && !names::is_content(symbol.name)
-            && section.is_some_and(|section| section.is_loaded() && !section.is_code())
+            && section.is_some_and(|section| {
+                // The label of a section's end says nothing about the next section.
+                section.is_loaded() && !section.is_code() && symbol.address < section.address + section.size
+            })
     };
     let mut labels: Vec<_> =
         side.build.symbols().iter().filter(is_label).map(|symbol| (symbol.address, symbol.name)).collect();
