@@ -92,16 +92,27 @@ fn results_of_each_type_count_in_cpp() {
         ("fresh_printed", r#"void @(int n, char *to) { snprintf(to, 20, "%d", n & MASK); }"#, "@(n, text), puts(text), n > 3"),
         ("fresh_float", "double @(int n) { return n * MASK.5; }", "tell(@(n)), n > 3"),
     ];
+    for compiler in ["g++ -std=c++17 -O0", "g++ -O2", "clang++ -std=c++17 -O2"] {
+        lists_the_stale_in_cpp(compiler, &cases);
+    }
+}
+
+#[test]
+#[should_panic(expected = "stale_string")]
+fn a_known_miss_is_a_comparison_of_strings_in_unoptimised_cpp() {
+    let function = "std::string @(const std::string &all) { return all.substr(0, MASK); }";
+    lists_the_stale_in_cpp("g++ -std=c++20 -O0", &[("stale_string", function, r#"@(*names) == "admin""#)]);
+}
+
+fn lists_the_stale_in_cpp(compiler: &str, cases: &[(&str, &str, &str)]) {
     let head = "#include <ctime>\n#include <set>\n#include <string>\nstd::set<int> ids; template <class T> struct Pair { T first, second; };\n".to_owned() + C[0];
     let body = |function: &str, test: &str| {
         format!("APART {function} APART void serve_@(int, session *) {{
             for (int n, kept = 0; (n = next()) > 0; tell(kept)) {{ char text[20]; if ({test}) {{ kept = 1; tell(2); }} }} }}")
     };
-    for compiler in ["g++ -O0", "g++ -O2", "clang++ -std=c++17 -O2"] {
-        lists_the_stale(compiler, &cases, [&head, "BODY\n"], body, |sources| {
-            old_state(compiler, C_FLAGS, "main.cc", &sources)
-        });
-    }
+    lists_the_stale(compiler, cases, [&head, "BODY\n"], body, |sources| {
+        old_state(compiler, C_FLAGS, "main.cc", &sources)
+    });
 }
 
 const RUST: [&str; 2] = [
