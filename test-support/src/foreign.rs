@@ -31,3 +31,11 @@ pub fn pipe(command: &mut Command, input: &str) -> String {
     writer.join().unwrap().unwrap();
     String::from_utf8(output.stdout).unwrap()
 }
+
+/// A module of Debian's JDK, such as `java.base`. Other builds have had no such files since Java 24.
+pub fn jdk_module(name: &str) -> Vec<u8> {
+    let mut homes = std::fs::read_dir("/usr/lib/jvm").into_iter().flatten().flatten();
+    homes
+        .find_map(|home| std::fs::read(home.path().join(format!("jmods/{name}.jmod"))).ok())
+        .expect("a JDK with jmods, which `make setup` installs")
+}

@@ -8,6 +8,6 @@ mod foreign;
 mod program;
 mod transcript;
 
-pub use foreign::{foreign, pipe, python};
+pub use foreign::{foreign, jdk_module, pipe, python};
 pub use program::{Program, compile, compile_all};
 pub use transcript::{empty_directory, format_transcript, suture_in};

@@ -1,19 +1,11 @@
 //! The readers of classes and jars, on the JDK's own classes and on damaged ones.
 
-use std::path::PathBuf;
-
 use suture_classes::jar::Jar;
 use suture_classfile::{Class, ClassFile, Likeness, Loaded, LoadedMethod};
-
-fn module(name: &str) -> Vec<u8> {
-    let path = std::env::var_os("PATH").unwrap();
-    let compiler: PathBuf =
-        std::env::split_paths(&path).find_map(|own| own.join("javac").canonicalize().ok()).expect("a JDK");
-    std::fs::read(compiler.ancestors().nth(2).unwrap().join(format!("jmods/{name}.jmod"))).unwrap()
-}
+use suture_test_support::jdk_module;
 
 fn classes(name: &str) -> Vec<Vec<u8>> {
-    let module = module(name);
+    let module = jdk_module(name);
     let jar = Jar::open(&module[..], module.len() as u64).unwrap();
     jar.names()
         .filter(|name| name.strip_suffix(".class").is_some())
@@ -66,7 +58,7 @@ fn no_damaged_class_or_jar_causes_a_panic() {
         )] += 1;
     }
     assert!(ends.iter().all(|count| *count > 1000), "{ends:?}");
-    let module = module("java.transaction.xa");
+    let module = jdk_module("java.transaction.xa");
     let is_whole = |bytes: Vec<u8>| {
         Jar::open(&bytes[..], bytes.len() as u64)
             .is_ok_and(|jar| jar.names().all(|name| jar.read(name).is_ok()))

@@ -8,8 +8,7 @@ use suture_classes::jar::Jar;
 use suture_classes::{Input, compare};
 use suture_test_support::serving_loops::{LOOPS, lists_the_stale, translate};
 
-const BUILD: &str = r#"javac -g Main.java; zip -q app.jar *.class
-    ln -s "$(dirname "$(realpath "$(command -v javac)")")/../jmods/java.base.jmod" ."#;
+const BUILD: &str = "javac -g Main.java; zip -q app.jar *.class";
 
 /// Compiles and compares both sources, and describes the old state that the report lists.
 fn old_state(sources: [String; 2]) -> String {
@@ -20,7 +19,7 @@ fn old_state(sources: [String; 2]) -> String {
         here
     });
     let [old, new] = sides.each_ref().map(|here| fs::read(here.path().join("app.jar")).unwrap());
-    let jdk = fs::read(sides[0].path().join("java.base.jmod")).unwrap();
+    let jdk = suture_test_support::jdk_module("java.base");
     let jdk = Jar::open(&jdk[..], jdk.len() as u64).unwrap();
     let library = |class: &str| jdk.read(&format!("classes/{class}.class")).ok();
     let input = Input { jars: [&old, &new], library: &library, new_library: &library };

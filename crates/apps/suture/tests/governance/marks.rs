@@ -138,7 +138,7 @@ fn changing_data_that_marked_code_reads_changes_that_code() {
 /// A hook runs once in every process that is patched.
 #[test]
 fn a_hook_that_calls_marked_code_is_no_local_change() {
-    let hook = "int suture_post_apply(void *c) { (void)c; return validate(3) > 5; }\n";
+    let hook = "int suture_post_apply(void *c) { return validate(c != 0) - 1; }\n";
     let here = of_sources("marks-hook", TABLE, &format!("{}{hook}", TABLE.replace("valid %d", "value %d")));
     assert_eq!(json(&here, 5, &["policy", "check", "fix.bundle", "--trust", "trust"])["class"], "wire");
     let here = of_sources("marks-no-hook", TABLE, &TABLE.replace("valid %d", "value %d"));

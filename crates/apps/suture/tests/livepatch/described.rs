@@ -5,7 +5,11 @@ use crate::choices::scenario;
 use crate::statics::codes;
 use crate::support::{Pair, Target};
 
-const RUSTC: [&str; 3] = ["-C opt-level=0", "-C opt-level=2", "-C opt-level=2 -C symbol-mangling-version=v0"];
+const RUSTC: [&str; 3] = [
+    "-C opt-level=0",
+    "-C opt-level=2",
+    "-C opt-level=2 -Zunstable-options -C symbol-mangling-version=legacy",
+];
 
 fn places(more: &str, options: &str) -> Pair {
     Pair::build_rust("rust/places.rs", &format!("--check-cfg cfg(more,level) --cfg {more} {options}"))
@@ -91,7 +95,7 @@ fn a_function_is_no_pointer_to_a_function() {
 /// Objects that the new code no longer makes go on with the methods that were made for them, if the author agrees.
 #[test]
 fn one_instance_does_not_replace_another() {
-    for options in ["", " -C symbol-mangling-version=v0"] {
+    for options in ["", " -Zunstable-options -C symbol-mangling-version=legacy"] {
         let pair = Pair::build_rust("rust/gone.rs", &format!("-C opt-level=2{options}"));
         let refused = pair.try_diff(&[]);
         assert_eq!(refused.exit, Some(3), "{refused:?}");

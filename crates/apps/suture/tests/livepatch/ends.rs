@@ -69,7 +69,8 @@ scenarios! {
     ends_gcc_o0_fixed_address: "gcc -O0 -no-pie -fno-pie";
     ends_gcc_o2_fixed_address: "gcc -O2 -no-pie -fno-pie";
     ends_gcc_o2_lto: "gcc -O2 -flto";
-    ends_gcc_os_static: "gcc -Os -static";
+    // With its induction variables, GCC 16 points into the table before, which is refused as ambiguous.
+    ends_gcc_os_static: "gcc -Os -static -fno-ivopts";
     ends_clang_o0: "clang -O0";
     ends_clang_o2: "clang -O2";
     ends_clang_o2_fixed_address: "clang -O2 -no-pie -fno-pie";

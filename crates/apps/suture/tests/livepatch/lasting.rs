@@ -11,7 +11,7 @@ fn fixed_in(place: &str) -> Pair {
 fn a_loop_that_only_a_panic_ends_and_the_last_block_on_of_a_thread_are_refused() {
     for (place, function) in [
         ("loop", "fixture::work"),
-        ("library", "core::iter::traits::iterator::Iterator::for_each"),
+        ("library", "Iterator>::for_each"),
         ("thread", "fixture::block_on"),
         ("main", "fixture::block_on"),
     ] {
@@ -20,7 +20,8 @@ fn a_loop_that_only_a_panic_ends_and_the_last_block_on_of_a_thread_are_refused()
         let [refusal] = ran.json["refusals"].as_array().map_or(&[][..], Vec::as_slice) else {
             panic!("{place}: {ran:?}")
         };
-        assert_eq!([&refusal["code"], &refusal["symbol"]], ["never-returns", function], "{place}");
+        assert_eq!(refusal["code"], "never-returns", "{place}");
+        assert!(refusal["symbol"].as_str().unwrap().contains(function), "{place}: {refusal}");
         assert_eq!(refusal["help"].as_str().unwrap().contains("spawn"), function == "fixture::block_on");
         let doctor = finish(pair.suture().args(["doctor", "--json"]).arg(&pair.old));
         let closed = doctor.json["closed"].to_string();

@@ -14,7 +14,11 @@ fn build_rust(more: &str, options: &str) -> Pair {
     Pair::build_rust("rust/moved.rs", &format!("--check-cfg cfg(moved,more,fewer) --cfg {more} {options}"))
 }
 
-const RUSTC: [&str; 3] = ["-C opt-level=0", "-C opt-level=2", "-C opt-level=2 -C symbol-mangling-version=v0"];
+const RUSTC: [&str; 3] = [
+    "-C opt-level=0",
+    "-C opt-level=2",
+    "-C opt-level=2 -Zunstable-options -C symbol-mangling-version=legacy",
+];
 
 fn is_in_doubt(ran: &Ran, name: &str) {
     assert_eq!(ran.exit, Some(3), "{ran:?}");

@@ -70,8 +70,8 @@ scenarios! { closures_stay_what_they_are;
     closures: "-C opt-level=2";
     closures_unoptimised: "-C opt-level=0";
     closures_in_many_units: "-C opt-level=1 -C codegen-units=16";
-    closures_with_v0_names: "-C opt-level=2 -C symbol-mangling-version=v0";
-    closures_unoptimised_with_v0_names: "-C opt-level=0 -C symbol-mangling-version=v0";
+    closures_with_legacy_names: "-C opt-level=2 -Zunstable-options -C symbol-mangling-version=legacy";
+    closures_unoptimised_with_legacy_names: "-C opt-level=0 -Zunstable-options -C symbol-mangling-version=legacy";
 }
 
 /// A changed closure beside a new one is ambiguous.
@@ -86,7 +86,11 @@ fn which_closure_a_live_pointer_means_is_not_guessed() {
         }
     }
     for more in ["changed", "captures"] {
-        for options in ["-C opt-level=0", "-C opt-level=2", "-C opt-level=2 -C symbol-mangling-version=v0"] {
+        for options in [
+            "-C opt-level=0",
+            "-C opt-level=2",
+            "-C opt-level=2 -Zunstable-options -C symbol-mangling-version=legacy",
+        ] {
             let options = format!("--check-cfg cfg(changed,captures) --cfg {more} {options}");
             let ran = Pair::build_rust("rust/closures.rs", &options).try_diff(&[]);
             assert_eq!(ran.exit, Some(3), "{options}: {ran:?}");

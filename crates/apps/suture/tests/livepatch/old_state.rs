@@ -72,7 +72,8 @@ fn a_copy_that_the_fix_drops_stays_in_live_objects() {
 
 #[test]
 fn a_value_that_the_fix_computes_differently_stays_in_live_objects() {
-    for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
+    // Where GCC 16 expands `memcpy` in only one of the builds, the fix is refused.
+    for compiler in ["gcc -O0", "gcc -O2 -mmemcpy-strategy=libcall:-1:noalign", "clang -O2"] {
         lists_the_stale(&Pair::build("c/recomputed.c", compiler), 102);
     }
 }

@@ -367,8 +367,8 @@ fn is_linked_by_lld(pair: &Pair) -> bool {
 }
 
 #[test]
-fn panics_pass_through_patched_frames_v0_names() {
-    panics("-C opt-level=2 -C symbol-mangling-version=v0");
+fn panics_pass_through_patched_frames_legacy_names() {
+    panics("-C opt-level=2 -Zunstable-options -C symbol-mangling-version=legacy");
 }
 
 #[test]

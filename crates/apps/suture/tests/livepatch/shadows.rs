@@ -55,7 +55,7 @@ fn the_header_compiles_without_warnings() {
 fn hooked() -> (Pair, Target) {
     let hooks = ["pre_apply", "post_apply", "pre_revert", "post_revert"];
     let keep = hooks.map(|hook| format!("-C link-arg=-Wl,-u,suture_{hook}")).join(" ");
-    let pair = Pair::build_rust("rust/hooked.rs", &format!("-C opt-level=2 {keep}"));
+    let pair = Pair::build_rust("rust/hooked.rs", &format!("-C opt-level=2 -C codegen-units=1 {keep}"));
     pair.diff();
     let named = pair.inspect()["meta"]["hooks"].clone();
     assert!(hooks.iter().all(|hook| named[hook].is_u64()), "{named}");

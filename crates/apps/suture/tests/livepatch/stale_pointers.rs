@@ -89,7 +89,7 @@ fn a_function_that_is_gone_is_refused_if_its_address_was_kept() {
 #[test]
 fn an_instance_that_is_gone_is_refused_and_one_that_only_prints_is_not() {
     let options = "--check-cfg cfg(instance,banner) -C opt-level=2";
-    for symbols in ["", "-C symbol-mangling-version=v0"] {
+    for symbols in ["", "-Zunstable-options -C symbol-mangling-version=legacy"] {
         let ran = Pair::build_rust("rust/partners.rs", &format!("{options} --cfg instance {symbols}"))
             .try_diff(&[]);
         let told = codes(&ran);

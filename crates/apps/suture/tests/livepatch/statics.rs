@@ -112,7 +112,9 @@ fn methods(more: &str) -> Pair {
 fn another_vtable_is_refused() {
     for more in ["order", "own"] {
         for optimised in ["-C opt-level=0", "-C opt-level=3"] {
-            let ran = methods(&format!("{more} {optimised}")).try_diff(&[]);
+            let ran =
+                methods(&format!("{more} {optimised} -Zunstable-options -C symbol-mangling-version=legacy"))
+                    .try_diff(&[]);
             assert_eq!(ran.exit, Some(3), "{more} {optimised}: {ran:?}");
             let table = "vtable-changed <fixture::Cat as fixture::Speak>::{vtable}".to_owned();
             assert!(codes(&ran).contains(&table), "{more} {optimised}: {ran:?}");
@@ -125,13 +127,13 @@ fn another_vtable_is_refused() {
 #[test]
 fn an_override_goes_live_where_it_has_the_symbol_of_the_default() {
     for optimised in ["-C opt-level=0", "-C opt-level=3"] {
-        let pair = methods(&format!("own {optimised} -C symbol-mangling-version=v0"));
+        let pair = methods(&format!("own {optimised}"));
         pair.diff();
         let mut target = pair.start();
         assert_eq!(pair.operate(&["apply"], &target, &[]).outcome(), "done");
         assert_eq!((target.ask("1"), target.ask("2")), ("now 7 154 1".into(), "now 3 2000 2003".into()));
     }
-    assert_eq!(methods("order -C symbol-mangling-version=v0").try_diff(&[]).exit, Some(3));
+    assert_eq!(methods("order").try_diff(&[]).exit, Some(3));
 }
 
 #[test]
@@ -183,7 +185,11 @@ fn another_order_of_variants_is_refused() {
 /// Live pointers to an instance call its new code, not another instance that has its old size.
 #[test]
 fn instances_stay_what_they_are() {
-    for options in ["-C opt-level=0", "-C opt-level=2", "-C opt-level=2 -C symbol-mangling-version=v0"] {
+    for options in [
+        "-C opt-level=0",
+        "-C opt-level=2",
+        "-C opt-level=2 -Zunstable-options -C symbol-mangling-version=legacy",
+    ] {
         let pair = Pair::build_rust("rust/instances.rs", options);
         pair.diff();
         let mut target = pair.start();

@@ -136,6 +136,8 @@ impl Pair {
         let rustc = |name: &str| {
             let mut command = Command::new("rustc");
             command.args(["--edition", "2024", "--crate-name", name, "--check-cfg", "cfg(fix)", "-g"]);
+            // Earlier releases of Rust made legacy symbols, which now take an unstable option.
+            command.env("RUSTC_BOOTSTRAP", "1");
             command
         };
         let compile = |which: &str, cfg: &[&str]| {

@@ -43,7 +43,7 @@ pub(crate) fn own_build(source: &str) -> Pair {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let unlike = (std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
     let unlike = format!("{}=/run-{}-{}", env!("CARGO_MANIFEST_DIR"), unlike.0, unlike.1);
-    compared(Pair::build(source, &format!("gcc -O2 -fdebug-prefix-map={unlike}")))
+    compared(Pair::build(source, &format!("gcc -O2 -Wl,--build-id -fdebug-prefix-map={unlike}")))
 }
 
 fn compared(pair: Pair) -> Pair {

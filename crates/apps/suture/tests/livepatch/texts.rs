@@ -55,5 +55,5 @@ scenarios! {
     thin_lto: "-C opt-level=2 -C lto=thin -C codegen-units=16";
     fat_lto: "-C opt-level=2 -C lto=fat";
     fixed_address: "-C opt-level=1 -C relocation-model=static";
-    lld_and_v0_names: "-C opt-level=2 -C symbol-mangling-version=v0 -C link-arg=-fuse-ld=lld";
+    lld_and_legacy_names: "-C opt-level=2 -Zunstable-options -C symbol-mangling-version=legacy -C link-arg=-fuse-ld=lld";
 }

@@ -18,7 +18,7 @@ fn the_patcher_waits_for_each_function_that_may_own_a_value() {
 
 #[test]
 fn deep_the_patcher_waits_for_owners_after_link_time_optimisation() {
-    waits_for_owners("-C opt-level=2 -C lto=thin -C symbol-mangling-version=v0");
+    waits_for_owners("-C opt-level=2 -C lto=thin -Zunstable-options -C symbol-mangling-version=legacy");
 }
 
 fn waits_for_owners(options: &str) {

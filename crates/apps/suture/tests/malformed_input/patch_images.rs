@@ -222,7 +222,8 @@ impl Impostor {
             "import mmap, os, sys\nkept = []\nfor name in sys.argv[1:]:\n f = os.memfd_create('suture:' + name)\n \
              os.ftruncate(f, {len})\n kept.append(mmap.mmap(f, {len}))\nprint('ready', flush=True)\ninput()\n"
         );
-        let mut command = Command::new("python3");
+        // Portable builds of Python lack `memfd_create`.
+        let mut command = Command::new("/usr/bin/python3");
         let mut child = command
             .args(["-c", &script])
             .args(names)

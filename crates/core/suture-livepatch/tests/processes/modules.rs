@@ -8,11 +8,10 @@ use suture_livepatch::modules::entry_point;
 use crate::scenario::{Process, compile};
 
 /// The value after `label` in the output of `readelf`.
-fn readelf(path: &str, option: &str, label: &str) -> String {
+fn readelf(path: &str, option: &str, label: &str) -> Option<String> {
     let output = Command::new("readelf").args([option, "-W", path]).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
-    let line = text.lines().find(|line| line.contains(label)).unwrap();
-    line.split_once(label).unwrap().1.trim().to_owned()
+    text.lines().find_map(|line| Some(line.split_once(label)?.1.trim().to_owned()))
 }
 
 fn number(text: &str) -> u64 {
@@ -21,7 +20,7 @@ fn number(text: &str) -> u64 {
 
 #[test]
 fn every_file_that_is_loaded_is_found() {
-    let program = compile("stacks.c", &["-O2"]);
+    let program = compile("stacks.c", &["-O2", "-Wl,--build-id"]);
     let process = Process::start(Command::new(&program.path).arg("deep").env_remove("LD_PRELOAD"));
     let modules = process.modules();
     let mut names: Vec<_> = modules.iter().map(|module| module.name.as_str()).collect();
@@ -31,11 +30,10 @@ fn every_file_that_is_loaded_is_found() {
     let count = |is: fn(&suture_livepatch::modules::Module) -> bool| modules.iter().filter(|m| is(m)).count();
     assert_eq!(count(|module| module.is_executable), 1);
     assert_eq!(count(|module| module.is_interpreter), 1);
-    assert_eq!(count(|module| module.tls.is_some()), 1, "libc has errno");
     for module in modules.iter().filter(|module| !module.is_vdso()) {
-        let build_id = readelf(&module.path, "-n", "Build ID: ");
-        assert_eq!(module.build_id.as_deref(), Some(build_id.as_str()));
-        let entry = number(&readelf(&module.path, "-h", "Entry point address:"));
+        assert_eq!(module.tls.is_some(), readelf(&module.path, "-l", " TLS ").is_some());
+        assert_eq!(module.build_id, readelf(&module.path, "-n", "Build ID: "));
+        let entry = number(&readelf(&module.path, "-h", "Entry point address:").unwrap());
         assert_eq!(module.entry, entry + module.bias);
     }
 }

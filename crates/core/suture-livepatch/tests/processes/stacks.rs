@@ -61,10 +61,14 @@ fn a_static_position_independent_program() {
     check(&compile("stacks.c", &["-O2", "-static-pie"]), &KINDS);
 }
 
-/// The place of a function, as far as it matters here: all of it is in its first bytes.
+/// The place of a function.
 fn function(process: &Process, name: &str) -> (Range, String) {
     let start = process.named("function")[name];
-    (Range { start, end: start + 0x60 }, name.to_owned())
+    let symbols = Command::new("nm").arg("-S").arg(format!("/proc/{}/exe", process.id())).output().unwrap();
+    let symbols = String::from_utf8(symbols.stdout).unwrap();
+    let line = symbols.lines().find(|line| line.ends_with(&format!(" {name}"))).unwrap();
+    let size = u64::from_str_radix(line.split(' ').nth(1).unwrap(), 16).unwrap();
+    (Range { start, end: start + size }, name.to_owned())
 }
 
 fn judged(process: &Process, registers: &Registers, name: &str) -> Verdict {

@@ -11,7 +11,8 @@ fn program(hash_style: &str, flags: &[&str]) -> Program {
     let directory = tempfile::tempdir().unwrap();
     let library = |name: &str| directory.path().join(name);
     let hash_style = format!("-Wl,--hash-style={hash_style}");
-    let shared = ["-shared", "-fPIC", &hash_style];
+    // Without the C library, the first has no table of versions.
+    let shared = ["-shared", "-fPIC", "-Wl,--as-needed", &hash_style];
     compile_to(&library("liba.so"), "library.c", &[&shared[..], &["-DVALUE=1"]].concat());
     let map = format!("-Wl,--version-script={}", source("library.map").display());
     compile_to(

@@ -377,11 +377,14 @@ fn a_step_may_move_across_any_number_of_calls() {
     assert_eq!(target.ask("Distant"), "A");
 }
 
+/// Java 24 has removed the security manager.
+const WITH_MANAGER: &str = "17";
+
 #[test]
 fn new_code_needs_no_rights_from_a_policy() {
     let pair = hazards();
     choose(&pair, "Helped", &[]);
-    let mut target = start(INSTALLED, &pair.old, &["-Djava.security.manager"]);
+    let mut target = start(WITH_MANAGER, &pair.old, &["-Djava.security.manager"]);
     assert_eq!(target.ask("Helped"), "old");
     done(&pair, &["apply"], &target);
     assert_eq!(target.ask("Helped"), "new");
@@ -391,7 +394,7 @@ fn new_code_needs_no_rights_from_a_policy() {
 fn a_manager_that_forbids_reflection_keeps_the_old_code() {
     let pair = hazards();
     choose(&pair, "Helped", &[]);
-    let mut target = start(INSTALLED, &pair.old, &[]);
+    let mut target = start(WITH_MANAGER, &pair.old, &[]);
     done(&pair, &["apply"], &target);
     assert_eq!([target.ask("Helped"), target.ask("Manager")], ["new", "set"]);
     target.ask("loader app.old.jar");

@@ -15,7 +15,8 @@ class Masked extends Sealed { «|public String toString() { return "new"; }» }
 class Walker { public String toString() { StringBuilder all = new StringBuilder(); «|String word = "new".trim();» Arrays.asList(1).forEach(one -> all.append(«"old"|word»)); return all.toString(); } }
 class Depth { «|static int depth;» public String toString() { «return "old";|depth++; try { return "new"; } finally { depth--; }» } }
 class Maker { Runnable make(«|int more») { return () -> System.out.println("«old|new»"); } public String toString() { return "«old|new»"; } }
-class Machine { enum State { «READY,|» BUSY } public String toString() { switch (State.BUSY) { «case READY: return "old";|» case BUSY: return "«old|new»"; default: return ""; } } }
+enum Gear { «READY,|» BUSY }
+class Machine { public String toString() { switch (Gear.BUSY) { «case READY: return "old";|» case BUSY: return "«old|new»"; default: return ""; } } }
 class Door { «|static final java.util.concurrent.atomic.AtomicInteger OPEN = new java.util.concurrent.atomic.AtomicInteger();»
     void enter(int who) { «|OPEN.incrementAndGet();» } void leave(int who) { «|OPEN.decrementAndGet();» } public String toString() { return "«old|new»"; } }
 class Tool { static final List<String> FLAGS = new ArrayList<>(); static { FLAGS.add("«old|new»"); } public String toString() { return FLAGS.get(0); } }
@@ -47,7 +48,7 @@ fn harmless_changes_go_live_and_others_only_in_classes_that_are_not_in_use() {
     let pair = pair();
     let mut target = start(INSTALLED, &pair.old, &[]);
     let warm = ["keep Opened", "keep Masked", "keep Walker", "keep Depth"];
-    choose(&pair, "Opened Sealed Masked Walker Depth Maker Machine Door", &[]);
+    choose(&pair, "Opened Sealed Masked Walker Depth Maker Machine Gear Door", &[]);
     assert_eq!(warm.map(|line| target.ask(line)), ["old"; 4]);
     for (verb, answer) in [("apply", "new"), ("revert", "old")] {
         done(&pair, &[verb], &target);
@@ -56,7 +57,8 @@ fn harmless_changes_go_live_and_others_only_in_classes_that_are_not_in_use() {
         }
     }
     not_built(&pair, "Shared", "lowered by");
-    for (class, words) in [("Maker", "lambdas"), ("Machine", "loses a constant"), ("Door", "Door.OPEN")] {
+    for (class, words) in [("Maker", "lambdas"), ("Machine Gear", "loses a constant"), ("Door", "Door.OPEN")]
+    {
         choose(&pair, class, &[]);
         refused(&pair, &["apply"], &target, "foreign-data", words);
     }
