@@ -103,6 +103,14 @@ isolate_files() {
   ln -s "$SUTURE" "$WORK/bin/suture"
 }
 
+# The real machine may prefer the libraries of a newer compiler, which a scan would show as gaps.
+use_packaged_libraries() {
+  local packaged library
+  packaged=$(grep -m 1 -E '/libstdc\+\+\.so\.6\.[0-9.]+$' /var/lib/dpkg/info/libstdc++6:amd64.list)
+  for library in "${packaged%.so.*}".so.6.*; do [ "$library" = "$packaged" ] || rm "$library"; done
+  /sbin/ldconfig -f /dev/null
+}
+
 isolate_environment() {
   unset "${!CARGO@}" "${!SUTURE_@}" "${!XDG_@}" {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
   unset GOFLAGS JAVA_TOOL_OPTIONS LD_LIBRARY_PATH MAKEFLAGS RUSTFLAGS SSH_AUTH_SOCK
@@ -115,6 +123,7 @@ isolate_environment() {
 umask 022
 isolate_tmp
 isolate_files
+use_packaged_libraries
 isolate_environment
 ip link set lo up
 hostname node1

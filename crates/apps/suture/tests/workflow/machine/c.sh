@@ -85,7 +85,7 @@ cache_base_system() {
     find /var/lib/dpkg/info \( -name "$package.list" -o -name "$package:amd64.list" \) -exec cat {} +
   done | sed -E 's,^/(bin|lib|lib64|sbin)/,/usr&,' | grep ^/usr/ |
     grep -vE '/(doc|gconv|info|share/locale|man|auto/Encode/[A-Z]{2}|Collate)/|/lto1$|lto-dump|san\.a$' > "$base.files"
-  { grep -E '/bin/|/cc1$' "$base.files" | LD_LIBRARY_PATH=/usr/lib/x86_64-linux-gnu xargs ldd 2> /dev/null || true; } | awk '$2 == "=>" { print $3 }' | sort -u |
+  { grep -E '/bin/|/cc1$' "$base.files" | xargs ldd 2> /dev/null || true; } | awk '$2 == "=>" { print $3 }' | sort -u |
     while read -r library; do echo "/usr${library#/usr}" && realpath "$library"; done > "$base.libraries"
   sort -u "$base".{files,libraries} | cut -c 2- | tar --create --file "/var/cache/suture/roots/base-$CODENAME.tar" \
     --directory "$base" . --directory / --ignore-failed-read --no-recursion --files-from -
