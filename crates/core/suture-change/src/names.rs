@@ -53,6 +53,44 @@ fn path_of_rust(name: &str) -> Option<String> {
     Some(text.0)
 }
 
+/// The demangled name, with a Rust function spelled as in legacy symbols. Rules about names then hold for each release of Rust.
+pub fn path(name: &str) -> String {
+    let shown = demangle(name);
+    if !name.starts_with("_R") {
+        return shown;
+    }
+    let (mut path, mut rest) = (String::new(), &*shown);
+    if let Some((owner, after)) = bracketed(rest).filter(|(owner, _)| !owner.contains(" as ")) {
+        (path, rest) = (owner.to_owned(), after);
+    }
+    while let Some(next) = rest.chars().next() {
+        if let Some((_, after)) = rest.strip_prefix("::").and_then(bracketed) {
+            rest = after;
+        } else if let Some((_, after)) = rest.strip_prefix("{closure#").and_then(|own| own.split_once('}')) {
+            path.push_str("{{closure}}");
+            rest = after;
+        } else {
+            path.push(next);
+            rest = &rest[next.len_utf8()..];
+        }
+    }
+    path
+}
+
+/// What stands in the angle brackets with which a text begins, and what follows them.
+fn bracketed(text: &str) -> Option<(&str, &str)> {
+    let (inner, mut depth) = (text.strip_prefix('<')?, 1_usize);
+    let (end, _) = inner.match_indices(['<', '>']).find(|&(at, bracket)| {
+        match bracket {
+            "<" => depth += 1,
+            _ if !inner[..at].ends_with('-') => depth -= 1,
+            _ => {}
+        }
+        depth == 0
+    })?;
+    Some((&inner[..end], &inner[end + 1..]))
+}
+
 /// The linkage name of the original of a clone or part. Other names are returned unchanged.
 pub fn original(name: &str) -> &str {
     strip_clones(name, &mut Vec::new())
@@ -219,6 +257,18 @@ mod tests {
         assert_eq!(fragment_parent("f.part.0.cold.1"), Some("f.part.0"));
         assert_eq!(fragment_parent("f.colder"), None);
         assert_eq!(fragment_parent("f.part.0"), None);
+    }
+
+    #[test]
+    fn paths_of_rust_have_no_arguments() {
+        for (name, expected) in [
+            ("_RINvC1a8block_onFEhE", "a::block_on"),
+            ("_RNCNvMC1aNtC1a1T4work0", "a::T::work::{{closure}}"),
+            ("_RNvXC1aNtC1a1TNtC1a1U4work", "<a::T as a::U>::work"),
+            ("_ZN1a8block_on17h0123456789abcdefE", "a::block_on"),
+        ] {
+            assert_eq!(path(name), expected, "{}", demangle(name));
+        }
     }
 
     #[test]

@@ -215,7 +215,7 @@ impl<'a, 'b, 'd> Searched<'a, 'b, 'd> {
         let indirect = kept_pointers(self.side, referrers.collect::<BTreeSet<_>>(), &all);
         let makes = indirect.iter().find(|id| passing[*id].contains(&Dealing::Returns))?;
         let uses = |id: &EntityId| {
-            let is_bookkeeping = |name: String| name.ends_with("::fmt") || name.contains("::drop_in_place");
+            let is_bookkeeping = |name: String| name.ends_with("::fmt") || name.contains("core::ptr::drop_");
             [Dealing::Takes, Dealing::Borrows].iter().any(|own| passing[id].contains(own))
                 && !is_bookkeeping(self.name(*id))
         };

@@ -13,7 +13,8 @@ use super::is_future;
 /// The crates whose types own memory on the heap, and the functions with which any other crate asks for some.
 const HEAP_TYPES: [&str; 2] = ["alloc::", "hashbrown::"];
 const ALLOCATES: &str = "core::alloc::layout::";
-const DROP: &str = "core::ptr::drop_in_place<";
+/// It begins `drop_in_place` and `drop_glue`.
+const DROP: &str = "core::ptr::drop_";
 /// Tables through which `format!` and `unwrap` only borrow a value. A `Box` of it would show as a heap type.
 const BORROWING: [&str; 2] = [" as core::fmt::Debug>::", " as core::fmt::Display>::"];
 

@@ -68,7 +68,7 @@ impl<'s, 'b, 'd> Lasting<'s, 'b, 'd> {
     }
 
     fn name(&self, function: EntityId) -> String {
-        names::demangle(self.side.entity(function).name)
+        names::path(self.side.entity(function).name)
     }
 
     fn sequel(&self, function: EntityId, depth: u32) -> Sequel {

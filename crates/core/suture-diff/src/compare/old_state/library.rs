@@ -79,7 +79,7 @@ pub(super) fn allocates(name: &str) -> bool {
 }
 
 pub(super) fn frees(name: &str) -> bool {
-    has_any(&["free", "Free", "_Zd", "drop_in_place", "dealloc", "destroy", "munmap"], name)
+    has_any(&["free", "Free", "_Zd", "drop_in_place", "drop_glue", "dealloc", "destroy", "munmap"], name)
 }
 
 /// Whether a function of the C library keeps a pointer that it gets.
@@ -188,9 +188,7 @@ pub(super) fn is_initialiser(name: &str) -> bool {
 /// Whether a demangled name belongs to Rust's containers. Such code changes with the optimiser's view of its callers.
 pub(super) fn only_manages_memory(name: &str) -> bool {
     let name = name.trim_start_matches('<');
-    ["alloc::raw_vec::", "hashbrown::raw::", "core::ptr::drop_in_place"]
-        .iter()
-        .any(|start| name.starts_with(start))
+    ["alloc::raw_vec::", "hashbrown::raw::", "core::ptr::drop_"].iter().any(|start| name.starts_with(start))
 }
 
 /// Whether a name says that the function initialises its library.

@@ -25,7 +25,7 @@ const BOOKKEEPING: [&str; 7] = [
     " as core::error::Error>",
     "core::error::Error::",
     " as core::any::Any>",
-    "::drop_in_place",
+    "core::ptr::drop_",
 ];
 /// Other formatting is the program's own, and a fix may be in it. `format!` keeps no pointer to it, but a `dyn` object does.
 const FORMATS: &str = "core::fmt::";
