@@ -177,13 +177,12 @@ impl<C: Code> Formulas<C> {
     pub fn member(&mut self, at: usize) -> Option<(u32, usize)> {
         let instruction = self.code.instructions()[at];
         let (address, len) = (self.address(at), instruction.len());
-        let is_buffer =
-            len == 1 && instruction.index().is_some() && instruction.scale() == 1 && !self.is_in_struct(at);
+        let is_buffer = len == 1 && instruction.index().is_some() && !self.is_in_struct(at);
         let address = if address == OPAQUE { instruction.offset() as u32 } else { address };
         (instruction.is_memory(0) && !is_buffer).then_some((address, len))
     }
 
-    /// Whether the address of a store has an index that is multiplied by at least the size of a word.
+    /// Whether the address of a store has an index that is multiplied by the size of a word or more, or by more than it stores.
     pub fn is_in_struct(&mut self, at: usize) -> bool {
         let store = self.code.instructions()[at];
         let scales = |one: &Instruction| match one.op() {
@@ -195,6 +194,7 @@ impl<C: Code> Formulas<C> {
             .pointers()
             .flat_map(|own| self.definitions.origins(&self.code, at, Location::Register(own)));
         store.scale() == 8
+            || store.scale() as usize > store.len().max(1)
             || origins
                 .any(|(writer, _)| writer.is_some_and(|writer| scales(&self.code.instructions()[writer])))
     }
