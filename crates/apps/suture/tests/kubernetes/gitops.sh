@@ -49,7 +49,8 @@ cluster in control bash -ec "echo 'postgres:x:70:70::/:/bin/sh' >> /etc/passwd &
 await grep 'ready to accept' postgres.log
 kubectl --namespace suture create secret generic database --from-literal url=postgresql://postgres@10.77.0.1/postgres > /dev/null
 apply --set server.database.existingSecret=database
-await suture fleet nodes
+# A restore during the recovery of the empty database would leave the rollout paused.
+await is new completed
 in_server server restore - --replace < sqlite.backup
 await is new completed
 new_pod_is_patched shop
