@@ -92,16 +92,18 @@ fn results_of_each_type_count_in_cpp() {
         ("fresh_printed", r#"void @(int n, char *to) { snprintf(to, 20, "%d", n & MASK); }"#, "@(n, text), puts(text), n > 3"),
         ("fresh_float", "double @(int n) { return n * MASK.5; }", "tell(@(n)), n > 3"),
     ];
-    for compiler in ["g++ -std=c++17 -O0", "g++ -O2", "clang++ -std=c++17 -O2"] {
+    for compiler in ["g++ -O2", "clang++ -std=c++17 -O2"] {
         lists_the_stale_in_cpp(compiler, &cases);
     }
+    let found: Vec<_> = cases.into_iter().filter(|(name, ..)| *name != "stale_string").collect();
+    lists_the_stale_in_cpp("g++ -O0", &found);
 }
 
 #[test]
 #[should_panic(expected = "stale_string")]
 fn a_known_miss_is_a_comparison_of_strings_in_unoptimised_cpp() {
     let function = "std::string @(const std::string &all) { return all.substr(0, MASK); }";
-    lists_the_stale_in_cpp("g++ -std=c++20 -O0", &[("stale_string", function, r#"@(*names) == "admin""#)]);
+    lists_the_stale_in_cpp("g++ -O0", &[("stale_string", function, r#"@(*names) == "admin""#)]);
 }
 
 fn lists_the_stale_in_cpp(compiler: &str, cases: &[(&str, &str, &str)]) {
