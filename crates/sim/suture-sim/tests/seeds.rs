@@ -35,6 +35,11 @@ fn assert_seeds_hold(thousands: u64) {
 }
 
 #[test]
+fn a_member_that_repeats_its_order_on_a_new_machine_counts_as_away() {
+    assert_holds(&Sweep::of(8429..8430, None));
+}
+
+#[test]
 fn a_migration_whose_first_start_has_failed_is_not_rolled_back() {
     assert_holds(&Sweep::of(4687..4688, None));
 }

@@ -115,7 +115,13 @@ impl Rollout {
         let Some(report) = self.fresh_report(member).filter(|_| !member.retired) else {
             return Some(Absence::OutOfContact);
         };
-        if self.is_at_work(member) && is_on(Guard::AtWork) || self.seen.busy.contains(&member.node.name) {
+        // An agent that has lost its state carries out its confirmed order again.
+        let repeats_order = report.has_process
+            && report.generation < member.order.generation
+            && !member.order.desired.is_met_by(report.observed);
+        if (self.is_at_work(member) || repeats_order) && is_on(Guard::AtWork)
+            || self.seen.busy.contains(&member.node.name)
+        {
             return Some(Absence::AtWork);
         }
         member.seats.iter().filter(|seat| chosen(seat)).find_map(|seat| self.lag(report, seat))
