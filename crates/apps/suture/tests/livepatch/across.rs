@@ -82,7 +82,8 @@ scenarios! {
 /// The same scenario with two Rust crates.
 fn crates_scenario(options: &str) {
     let pair = Pair::build_crates("rust/across.rs", Some("rust/across_check.rs"), options);
-    let report = pair.diff();
+    // With fat LTO, Rust 1.100 gives a false alarm of results that the loop of `main` keeps.
+    let report = pair.try_diff(&["--data=fixture::work=keep", "--data=fixture::other=keep"]).json;
     let changed: Vec<_> =
         report["changed"].as_array().unwrap().iter().map(|f| f["name"].as_str().unwrap()).collect();
     let has = |name: &str| changed.iter().any(|changed| changed.starts_with(name));
