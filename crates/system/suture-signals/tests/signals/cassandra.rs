@@ -245,6 +245,8 @@ fn deep_three_nodes_of_cassandra() {
          -Dcassandra.skip_wait_for_gossip_to_settle=0",
         opened.collect::<Vec<_>>().join(" ")
     );
+    // Cassandra needs a security manager, which Java 24 has removed.
+    let java = foreign("conda", &["openjdk=17"]).join("bin/java").display().to_string();
     let (host, port) = ports();
     let start = |id: u16| {
         let settings = format!(
@@ -256,8 +258,10 @@ fn deep_three_nodes_of_cassandra() {
             port + id,
             port + 10 + id
         );
-        let node =
-            Daemon::start(&format!("java {options} org.apache.cassandra.service.CassandraDaemon"), &settings);
+        let node = Daemon::start(
+            &format!("{java} {options} org.apache.cassandra.service.CassandraDaemon"),
+            &settings,
+        );
         let group = member(&format!("preset = 'cassandra'; file = '{}/conf'", node.folder.path().display()));
         let name = sees(&group, |seen| seen.caught_up).member;
         (node, group, name)
