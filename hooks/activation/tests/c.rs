@@ -54,11 +54,14 @@ fn runs(compiler: &str, language: &str, standard: &str) {
 #[test]
 fn a_c_program_activates_a_rule() {
     runs("gcc", "c", "-std=c99");
+    // Debian's compiler knows C23 only by this name.
+    runs("gcc", "c", "-std=c2x");
 }
 
 #[test]
 fn a_cpp_program_activates_a_rule() {
     runs("g++", "c++", "-std=c++11");
+    runs("g++", "c++", "-std=c++23");
 }
 
 #[test]
