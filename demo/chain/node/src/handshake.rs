@@ -62,7 +62,8 @@ impl Handshakes {
     /// Asks each peer without an agreement, and tells each one whose offer is due or has changed.
     pub(crate) fn greet(&mut self, offer: Offering<'_>) -> Option<Greeting> {
         let ask = |(member, peer): (usize, &Option<Peer>)| {
-            Some(peer.as_ref()?.sent.0).filter(|_| self.agreement(member, offer).is_err())
+            let nonce = peer.as_ref()?.sent.0;
+            self.agreement(member, offer).is_err().then_some(nonce)
         };
         let nonces: Vec<_> = self.peers.iter().enumerate().map(ask).collect();
         let tell = |peer: &mut Option<Peer>| {
