@@ -112,7 +112,7 @@ fn place_of_rust_type(same: &Same<'_, '_, '_>, changed: &[Changed], name: &str) 
     let path = name.split('<').next()?;
     let body = path.split_once("::{async_").map(|(function, _)| format!("{function}::{{{{closure}}}}"));
     let rank = |id: EntityId| {
-        let function = names::demangle(side.entity(id).name);
+        let function = names::path(side.entity(id).name);
         let rest = function.trim_start_matches('<').strip_prefix(path);
         match rest.filter(|rest| rest.starts_with([' ', '<', ':'])) {
             Some(rest) => {
