@@ -57,7 +57,9 @@ pub fn content_id<'d>(file: impl ReadRef<'d>) -> Option<String> {
     // Stored deltas name Go programs by a digest of all their bytes.
     let is_go = table.section_by_name(LittleEndian, b".go.buildinfo").is_some();
     let (mut digest, mut left) = (None::<Sha256>, file.len().ok()?.min(LOADED_BYTES_MAX));
-    for section in table.iter().filter(|section| section.sh_addr(LittleEndian) != 0) {
+    // With `--emit-relocs`, the linker keeps empty sections.
+    let placed = table.iter().filter(|section| section.sh_addr(LittleEndian) != 0);
+    for section in placed.filter(|section| is_go || section.sh_size(LittleEndian) > 0) {
         // Sections that overlap could take any time.
         left = left.checked_sub(section.file_range(LittleEndian).map_or(0, |(_, len)| len))?;
         let (data, digest) = (section.data(LittleEndian, file).ok()?, digest.get_or_insert_default());

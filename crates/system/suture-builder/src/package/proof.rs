@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use suture_elf::runtime::Runtime;
 use suture_elf::{Build, twin};
 
 use super::distribution::Package;
@@ -10,14 +9,9 @@ use super::program::Program;
 use crate::artifact;
 use crate::error::{BuildError, PackageError, TwinDifference};
 
-/// Reads a build that has a build-id.
 pub(super) fn parse<'d>(file: &Path, content: &'d [u8]) -> Result<Build<'d>, BuildError> {
-    let not_a_build = |why: String| BuildError::NotABuild { artifact: file.to_owned(), why };
-    let build = Build::parse(content).map_err(|error| not_a_build(error.to_string()))?;
-    if build.build_id().is_none() && Runtime::of_build(&build).is_none() {
-        return Err(not_a_build("it has no build-id".to_owned()));
-    }
-    Ok(build)
+    Build::parse(content)
+        .map_err(|why| BuildError::NotABuild { artifact: file.to_owned(), why: why.to_string() })
 }
 
 /// The twin `made` with the build-id of the shipped program, if all loaded bytes are equal or
@@ -44,17 +38,21 @@ pub(super) fn proven(
     } else {
         twin::laid_out_as(shipped, build, made).filter(is_shipped)
     };
-    twin.and_then(|twin| twin::with_build_id_of(shipped, &twin)).ok_or_else(|| {
-        let version = format!("{} {}", package.source, package.version);
-        PackageError::NoTwin(Box::new(TwinDifference {
-            file: file.clone(),
-            version,
-            sections,
-            parts,
-            resized: twin::resized(shipped, build),
-            substitutes,
-            unfetched: None,
-        }))
-        .into()
-    })
+    // Without a build-id, only equal content gives the twin the same id.
+    let has_its_id = |twin: &Vec<u8>| Build::parse(twin).is_ok_and(|twin| twin.id() == shipped.id());
+    twin.and_then(|twin| twin::with_build_id_of(shipped, &twin).or(Some(twin).filter(has_its_id))).ok_or_else(
+        || {
+            let version = format!("{} {}", package.source, package.version);
+            PackageError::NoTwin(Box::new(TwinDifference {
+                file: file.clone(),
+                version,
+                sections,
+                parts,
+                resized: twin::resized(shipped, build),
+                substitutes,
+                unfetched: None,
+            }))
+            .into()
+        },
+    )
 }

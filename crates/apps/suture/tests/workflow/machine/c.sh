@@ -26,7 +26,7 @@ END
 # Usage: c_daemon FILE ANSWER
 c_daemon() { c_source "$2" | cc -O2 -o "$1" -x c -; }
 
-# Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] [UPSTREAM=DIRECTORY] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
+# Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] [LINK=OPTION] [UPSTREAM=DIRECTORY] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
 # The upstream source is the C files in UPSTREAM, or else answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
 # Like a build root, it uses only Debian's tools.
 c_package() {
@@ -58,6 +58,7 @@ binary binary-arch:
 	dpkg-gencontrol
 	dpkg-deb --root-owner-group --build debian/tmp ..
 END
+  sed -i "s/gcc -g -O2/& ${LINK:-}/" "$tree/debian/rules"
   [ -z "${RULES:-}" ] || printf '\t%s\n' "$RULES" >> "$tree/debian/rules"
   (cd "$tree" && PATH=/usr/bin:/bin && dpkg-source --build . && debian/rules binary) >> /var/log/c-package.log 2>&1
   rm -r "$tree"
