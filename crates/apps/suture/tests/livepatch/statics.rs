@@ -174,6 +174,18 @@ fn one_cause_is_one_refusal_that_names_the_innermost_type() {
     }
 }
 
+/// Optimised code has no function for the body, which is inlined.
+#[test]
+fn the_refusal_of_a_future_has_the_line_of_its_function() {
+    let options = "--check-cfg cfg(field,variant,point,local) -A dead-code -C opt-level=0 --cfg point";
+    let ran = Pair::build_rust("rust/causes.rs", options).try_diff(&[]);
+    let source = include_str!("../../../../../fixtures/rust/causes.rs");
+    let line = source.lines().position(|line| line.contains("async fn serve")).unwrap() + 1;
+    let mut refusals = ran.json["refusals"].as_array().unwrap().iter();
+    let refusal = refusals.find(|refusal| refusal["symbol"] == "fixture::serve::{async_fn_env#0}").unwrap();
+    assert_eq!(refusal["line"], line, "{refusal}");
+}
+
 /// Live values have the number of the other variant.
 #[test]
 fn another_order_of_variants_is_refused() {
