@@ -36,6 +36,7 @@ scenarios! {
     build_on_ubuntu
     fix_beside_a_user
     fix_debian_package
+    fix_debian_without_id
     fix_foreign_links
     fix_go_cache
     fix_go_checkout

@@ -58,6 +58,8 @@ pub enum PackageError {
     NotBuilt { package: String, file: PathBuf },
     #[error("the rules of the package build `{}` without {missing}", file.display())]
     FlagsIgnored { file: PathBuf, missing: &'static str },
+    #[error("`{}` has no build-id, and its rebuild differs slightly, so no process would be recognised as that build", file.display())]
+    NoBuildId { file: PathBuf },
     #[error("{0}")]
     NoTwin(Box<TwinDifference>),
     #[error("`{}` is the same without and with the fix, which changes {}", file.display(), if others.is_empty() { "no other program or library either".to_owned() } else { list(others) })]
@@ -197,6 +199,9 @@ impl PackageError {
             }
             Self::FlagsIgnored { .. } => {
                 "this package can't be patched as it is shipped; deploy a build of your own, and use --source"
+            }
+            Self::NoBuildId { .. } => {
+                "install the update and restart, and ask the vendor to link with -Wl,--build-id"
             }
             Self::NoTwin(difference) => return difference.help(),
             Self::Unchanged { others, .. } if others.is_empty() => {

@@ -38,21 +38,25 @@ pub(super) fn proven(
     } else {
         twin::laid_out_as(shipped, build, made).filter(is_shipped)
     };
-    // Without a build-id, only equal content gives the twin the same id.
-    let has_its_id = |twin: &Vec<u8>| Build::parse(twin).is_ok_and(|twin| twin.id() == shipped.id());
-    twin.and_then(|twin| twin::with_build_id_of(shipped, &twin).or(Some(twin).filter(has_its_id))).ok_or_else(
-        || {
-            let version = format!("{} {}", package.source, package.version);
-            PackageError::NoTwin(Box::new(TwinDifference {
-                file: file.clone(),
-                version,
-                sections,
-                parts,
-                resized: twin::resized(shipped, build),
-                substitutes,
-                unfetched: None,
-            }))
-            .into()
-        },
-    )
+    let stamped = twin.as_ref().and_then(|twin| twin::with_build_id_of(shipped, twin));
+    // Processes are then recognised by a digest, which tolerates no difference.
+    if let Some(twin) = twin.filter(|_| stamped.is_none() && shipped.build_id().is_none()) {
+        let has_its_id = parse(file, &twin)?.id() == shipped.id();
+        return has_its_id
+            .then_some(twin)
+            .ok_or_else(|| PackageError::NoBuildId { file: file.clone() }.into());
+    }
+    stamped.ok_or_else(|| {
+        let version = format!("{} {}", package.source, package.version);
+        PackageError::NoTwin(Box::new(TwinDifference {
+            file: file.clone(),
+            version,
+            sections,
+            parts,
+            resized: twin::resized(shipped, build),
+            substitutes,
+            unfetched: None,
+        }))
+        .into()
+    })
 }

@@ -1,8 +1,6 @@
 #!/usr/bin/env bash
 # A package is built as on Ubuntu 26.04: with apt 3, pockets that share a codename, and no capabilities for bubblewrap's children.
 . "$(dirname "$0")/../machine.sh"
-# The program has no build-id, so its twin is known by its content.
-export LINK=-Wl,--build-id=none
 
 limit_bwrap profile restricted
 # Since 2.9.28, apt tells dpkg the directory of its status file.
