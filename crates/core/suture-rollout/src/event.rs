@@ -36,7 +36,7 @@ pub enum Event {
     Ordered(String, Order),
     /// This node has carried out its order.
     Confirmed(String),
-    /// This node has left a process without the patch under a standing rule, and needs a new order for it.
+    /// This node follows a standing rule, and needs a new order: a process lacks the patch, or the log has lost its last order.
     OrderExpired(String),
     /// This node didn't get the patch, for this reason.
     AttemptFailed(String, String),

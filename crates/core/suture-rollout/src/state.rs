@@ -332,7 +332,7 @@ impl State {
             Event::Confirmed(node) => self.members.get_mut(node)?.in_flight = false,
             Event::OrderExpired(node) => {
                 let member = self.members.get_mut(node)?;
-                (member.order, member.stage) = Default::default();
+                (member.order, member.stage, member.in_flight) = Default::default();
             }
             Event::AttemptFailed(node, reason) => self.members.get_mut(node)?.failures.push(reason.clone()),
             Event::StageStarted(stage) => self.enter(Phase::Running, *stage)?,

@@ -139,7 +139,10 @@ impl Book {
                     self.is_completed || matches!(order.desired, Desired::Off | Desired::Removed);
             }
             Event::Confirmed(node) => self.entry(node).is_unconfirmed = false,
-            Event::OrderExpired(node) => self.entry(node).order = Order::default(),
+            Event::OrderExpired(node) => {
+                let entry = self.entry(node);
+                (entry.order, entry.is_unconfirmed) = Default::default();
+            }
             Event::Recalled(node) => self.entry(node).is_recalled = true,
             Event::AttemptFailed(node, _) => self.entry(node).has_failed = true,
             Event::Accepted(signed) => self.accept(signed),

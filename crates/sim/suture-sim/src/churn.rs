@@ -22,6 +22,8 @@ pub enum Mishap {
     CrashAtStart,
     /// The patch crashes each process after so many seconds on average.
     CrashEvery(u32),
+    /// The server's database returns to a backup that is some minutes old, instead of being lost.
+    Restore,
 }
 
 /// What has happened in one run.

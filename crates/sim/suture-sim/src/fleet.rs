@@ -126,9 +126,10 @@ impl Server {
         self.fleet.read_bundles(&mut Files(self.class));
     }
 
-    /// Its next start finds no database.
-    pub(crate) fn lose_volume(&mut self) {
-        (self.fleet, self.log, self.told) = (empty(), Vec::new(), 0);
+    /// Its next start finds only so many entries.
+    pub(crate) fn lose_entries_after(&mut self, kept: u64) {
+        self.log.truncate(kept as usize);
+        (self.fleet, self.told) = (empty(), self.log.len());
     }
 
     /// Takes what a node has kept, and the bundles that it lacks. Returns the present deposit.

@@ -59,6 +59,12 @@ fn everyday_events_leave_a_standing_rule_alone() {
 }
 
 #[test]
+fn a_standing_rule_outlasts_the_restore_of_a_backup() {
+    let runs = Churn::of(0..2, Mishap::Restore).unwrap();
+    assert!(runs.iter().all(|run| run.held_after.is_none()), "{runs:?}");
+}
+
+#[test]
 fn a_hold_needs_a_person_only_if_the_patch_is_the_cause() {
     let of = |seed, mishap| Churn::of(seed..seed + 1, mishap).unwrap().remove(0);
     let (outage, crashes) = (of(0, Mishap::Outage), of(4, Mishap::CrashAtStart));

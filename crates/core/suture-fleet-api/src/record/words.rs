@@ -152,7 +152,7 @@ fn event(event: &Event) -> Option<String> {
             format!("the server paused the rollout: {}", signed.reason)
         }
         Event::OrderExpired(node) => {
-            format!("{node} has started without the patch, and waits for a new order")
+            format!("{node} follows the standing rule, and gets a new order if it lacks the patch")
         }
         Event::Replaced(node) => format!("{node} starts afresh, because a machine has taken its name"),
         Event::Recognized(node) => format!("{node} has what it had before, and continues from there"),

@@ -31,6 +31,8 @@ const AMENDMENTS_MAX: usize = 4096;
 pub(super) struct Recovery {
     /// The term and the size of the log at the last change of the deposit.
     changed: Option<(Term, u64)>,
+    /// The same, before the lost entries. A node that has this deposit knows of no later decision.
+    before_loss: Option<(Term, u64)>,
     /// Whether entries were lost, and nobody has acknowledged that.
     is_lost: bool,
     /// The position of the newest deposit that was given back.
@@ -171,9 +173,13 @@ impl Fleet {
         self.admit(peer)?;
         let mut missing = Vec::new();
         let deposit = offer.deposit.as_ref().filter(|deposit| self.terms.has_sealed(deposit));
-        if let Some(deposit) = deposit.filter(|deposit| self.terms.is_beyond_log(deposit.position)) {
-            self.note_loss(&peer.node, deposit.position.term);
-            if self.recovery.is_lost && deposit.position >= self.recovery.newest {
+        if let Some(deposit @ &Deposit { position, .. }) = deposit {
+            let is_ahead = self.terms.is_beyond_log(position);
+            if is_ahead {
+                self.note_loss(&peer.node, position.term);
+            }
+            let counts = is_ahead || self.recovery.before_loss == Some((position.term, position.size));
+            if counts && self.recovery.is_lost && position >= self.recovery.newest {
                 missing = self.take_deposit(&peer.node, deposit, source)?;
             }
         }
@@ -322,7 +328,12 @@ impl Fleet {
     /// Notes a loss, its acknowledgement, and each record that may change the rules or the deposit.
     pub(super) fn note_recovery(&mut self, record: &Record) {
         let has_changed = match record {
-            Record::EntriesLost(..) => return self.recovery.is_lost = true,
+            Record::EntriesLost(_, lost) => {
+                // A deposit of a later term would outrank the lost ones.
+                let earlier = self.recovery.changed.filter(|(term, _)| term <= lost);
+                self.recovery.before_loss = earlier.or(self.recovery.before_loss);
+                return self.recovery.is_lost = true;
+            }
             Record::Acted { act, .. } => match &act.command {
                 Command::Acknowledge => return self.recovery.is_lost = false,
                 Command::Revoke(node) | Command::Retire(node) => {

@@ -2,10 +2,12 @@
 
 use suture_fleet_api::ErrorKind::{Conflict, Forbidden};
 use suture_fleet_api::act::{Command, Steering};
+use suture_fleet_api::node::{NodeReport, PatchReport};
 use suture_fleet_api::recovery::Deposit;
+use suture_rollout::Desired;
 
 use crate::rules::{NODES, completed, rule};
-use crate::world::World;
+use crate::world::{World, obeyed};
 
 /// The nodes join a server without any entry.
 fn lose_all(world: &mut World) {
@@ -87,6 +89,29 @@ fn a_backup_is_brought_up_to_date() {
 }
 
 #[test]
+fn a_backup_with_the_last_deposit_keeps_its_rules_unless_a_node_knows_of_a_later_decision() {
+    for has_changed_since in [false, true] {
+        let mut world = completed();
+        let (backup, stored) = (world.log().len(), world.offer(None));
+        world.steer("fix", Steering::Pause).unwrap();
+        let (newer, seen) = (world.offer(None), world.report("b", |_| {}).unwrap().position);
+        let lost = world.log().len() - backup;
+        world.restart(lost, 1);
+        if has_changed_since {
+            world.steer("fix", Steering::Pause).unwrap();
+            world.steer("fix", Steering::Resume).unwrap();
+        }
+        let stored = world.offer(stored);
+        world.report("b", |report| report.seen = seen).unwrap();
+        assert!(!is_active(&world));
+        world.offer(stored);
+        assert_eq!(is_active(&world), !has_changed_since);
+        world.offer(newer);
+        assert!(!is_active(&world));
+    }
+}
+
+#[test]
 fn an_acknowledged_loss_takes_no_more_deposits() {
     let mut world = completed();
     let older = world.offer(None);
@@ -97,4 +122,47 @@ fn an_acknowledged_loss_takes_no_more_deposits() {
     world.act("commander", Command::Acknowledge).unwrap();
     world.offer(older);
     assert_eq!(rule(&world, "b"), None);
+}
+
+/// The database returns to a backup that lacks the last order of the node `a`. Returns what that node reports.
+fn lose_last_order(was_open: bool) -> (World, Vec<PatchReport>) {
+    let mut world = completed();
+    let reorder = |world: &mut World| {
+        world.report("a", |report| report.patches[0].awaits_order = true).unwrap();
+        world.fleet.tick();
+    };
+    if was_open {
+        reorder(&mut world);
+    }
+    let backup = world.log().len();
+    world.run(1);
+    reorder(&mut world);
+    world.run(1);
+    let patches = obeyed(&world.fleet.desired("a").assignments);
+    let (seen, lost) = (world.report("a", |_| {}).unwrap().position, world.log().len() - backup);
+    world.restart(lost, 1);
+    for _ in 0..2 {
+        world.report("a", |report| (report.seen, report.patches) = (seen, patches.clone())).unwrap();
+        world.fleet.tick();
+        assert_eq!(world.order("a"), None);
+    }
+    (world, patches)
+}
+
+#[test]
+fn a_node_keeps_the_patch_of_a_rule_until_a_person_decides_when_its_last_order_is_lost() {
+    for was_open in [false, true] {
+        for (request, desired) in [(Steering::Resume, None), (Steering::RollBack(1), Some(Desired::Off))] {
+            let (mut world, patches) = lose_last_order(was_open);
+            world.steer("fix", request).unwrap();
+            for node in NODES {
+                let own = |report: &mut NodeReport| report.patches.clone_from(&patches);
+                if node == "a" { world.report(node, own) } else { world.report(node, |_| {}) }.unwrap();
+            }
+            world.fleet.tick();
+            let order = world.fleet.desired("a").assignments[0].order;
+            assert_eq!(order.map(|order| order.desired), desired);
+            assert!(order.is_none_or(|order| order.generation > patches[0].generation), "{order:?}");
+        }
+    }
 }

@@ -37,6 +37,11 @@ impl Rollout {
         {
             return Ok(());
         }
+        // The node then waits for its turn as a new one does, which keeps the margin of its groups.
+        if self.has_expired_order(member, &report) {
+            self.record(Event::OrderExpired(node.to_owned()));
+        }
+        let member = self.member(node)?;
         let (slot, order, in_flight) = (member.slot, member.order, member.in_flight);
         // The first report can change what a recall does, so only a later one proves that nothing happens.
         let revision = self.seen.last_report(slot).map(|_| self.seen.revision);
@@ -58,11 +63,6 @@ impl Rollout {
         };
         let starts_over = (has_lost_order || has_patch_again) && is_on(Guard::LostOrders)
             || is_undoing_all && self.brings_patch(member, &report);
-        // The node then waits for its turn as a new one does, which keeps the margin of its groups.
-        if is_standing && member.is_patched() && report.generation == order.generation && report.awaits_order
-        {
-            self.record(Event::OrderExpired(node.to_owned()));
-        }
         if !starts_over && in_flight && (report.generation == order.generation || !is_on(Guard::Generations))
         {
             self.take_outcome(node, order.desired, &report);
@@ -84,6 +84,18 @@ impl Rollout {
             self.seen.set_quiet(node, slot);
         }
         Ok(())
+    }
+
+    /// Whether only the standing rule keeps a node's patch on: its order is used up, or the log lacks its last one.
+    fn has_expired_order(&self, member: &Member, report: &Report) -> bool {
+        let is_used_up =
+            member.is_patched() && report.generation == member.order.generation && report.awaits_order;
+        let is_lost = member.is_ordered_on()
+            && member.is_planned()
+            && !member.recalled
+            && report.generation > member.order.generation
+            && matches!(report.observed, Observed::On | Observed::Partial);
+        self.state.is_standing() && (is_used_up || is_lost)
     }
 
     fn take_outcome(&mut self, node: &str, desired: Desired, report: &Report) {

@@ -90,10 +90,14 @@ impl Cluster {
         (self.hit.1, self.hit.2) = (from, from + self.random.within(30..=600));
         // The server's volume is lost once.
         let lost_at = begun + self.random.within(1..=SECONDS - PATIENCE);
+        let (mut backup, lost_at) = (0, if self.mishap == Mishap::Restore { self.hit.2 } else { lost_at });
         while self.second < begun + SECONDS {
             self.occur(begun + SECONDS - self.second > PATIENCE);
+            if self.second == self.hit.1 && self.mishap == Mishap::Restore {
+                backup = self.server.entries();
+            }
             if self.second == lost_at {
-                self.server.lose_volume();
+                self.server.lose_entries_after(backup);
                 self.server_down = self.random.within(5..=60);
             }
             self.pass_second()?;
@@ -208,7 +212,7 @@ impl Cluster {
             let is_caused = match self.mishap {
                 Mishap::CrashAtStart => run.age == 1,
                 Mishap::CrashEvery(seconds) => self.random.below(seconds as usize) == 0,
-                Mishap::None | Mishap::Kills | Mishap::Outage => false,
+                Mishap::None | Mishap::Kills | Mishap::Outage | Mishap::Restore => false,
             };
             if is_hit && is_caused && run.is_patched() {
                 self.harmed.insert(pod.placement.place.pod.clone());
@@ -323,7 +327,8 @@ impl Cluster {
                 .require(!is_open, || format!("the gate is open for {} at {}", pod.name(), self.second))?;
             let (namespace, owner) = WORKLOADS[pod.workload];
             let mut rules = self.nodes.iter().flat_map(|node| &node.rules);
-            let is_excused = self.mishap != Mishap::None && pod.workload == self.hit.0
+            let is_excused = !matches!(self.mishap, Mishap::None | Mishap::Restore)
+                && pod.workload == self.hit.0
                 || rules.any(|rule| rule.held.contains(&format!("{namespace}/{owner}")));
             self.churn.has_timed_out |= pod.run.is_some_and(|run| run.age >= run.serves_at + GATE_TIMEOUT);
             if !is_excused && pod.run.is_some_and(Run::serves) {
