@@ -85,6 +85,13 @@ fn a_stored_delta_keeps_the_variable_of_its_cache() {
 }
 
 #[test]
+fn a_stored_delta_still_names_its_library_without_a_build_id() {
+    let delta = format::read(include_bytes!("../../../../fixtures/released/no-build-id.delta")).unwrap();
+    let library = suture_elf::notes::identity(include_bytes!("../../../../fixtures/released/no-build-id.so"));
+    assert_eq!(library.unwrap().build_id, Some(delta.meta.old.build_id));
+}
+
+#[test]
 fn a_stored_delta_of_go_keeps_the_description_of_templates() {
     let delta = format::read(include_bytes!("../../../../fixtures/released/go-templates.delta")).unwrap();
     let [holder] = &delta.meta.report.already_run[0].holders[..] else { panic!("{:?}", delta.meta) };
