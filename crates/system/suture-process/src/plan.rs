@@ -1,5 +1,6 @@
 //! Plans an operation from a request and the state of the target process.
 
+use std::io::ErrorKind;
 use std::time::Instant;
 
 use suture_delta::model::{BuildKind, Delta, JUMP_LEN, Range, SectionKind};
@@ -234,6 +235,18 @@ fn in_order(
 }
 
 fn wrong_build(target: &TargetProcess, delta: &Delta) -> Refusal {
+    if let Some(module) = target.unidentified(delta) {
+        let name = &module.name;
+        return match target.first_mapping(module).and_then(|mapping| target.mapped_file(mapping)) {
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => Refusal::NoPermission {
+                what: format!("read {name}, which has no build-id and may be this build"),
+                missing: "a deleted or replaced file needs CAP_CHECKPOINT_RESTORE".to_owned(),
+            },
+            _ => Refusal::Unsupported(format!(
+                "{name} may be this build, but has neither a build-id nor sections that can be read"
+            )),
+        };
+    }
     let wanted = &delta.meta.old;
     let like = |m: &&Module| m.name == wanted.name || m.is_executable;
     let found = target.modules.iter().filter(like);

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use suture_delta::model::{JUMP_LEN, Range};
+use suture_delta::model::{Delta, JUMP_LEN, Range};
 use suture_elf::Build;
 use suture_livepatch::drift::{self, Drift};
 use suture_livepatch::image::{self, ImageError, ImageState, PatchImage, RecordedCopy, RecordedSite};
@@ -81,6 +81,12 @@ impl TargetProcess {
     /// The modules that are this build: one for each time that it is loaded.
     pub fn copies(&self, build_id: &str) -> impl Iterator<Item = &Module> {
         self.modules.iter().filter(move |module| module.build_id.as_deref() == Some(build_id))
+    }
+
+    /// A module that may be the build of a delta, because it has that size and neither a build-id nor a readable file.
+    pub fn unidentified(&self, delta: &Delta) -> Option<&Module> {
+        let len = delta.meta.old.image.len();
+        self.modules.iter().find(|module| module.build_id.is_none() && module.range.len() == len)
     }
 
     /// Patches that are part of the program, on or off, oldest first.

@@ -122,6 +122,27 @@ fn users_patch_their_own_processes_and_no_others() {
 }
 
 #[test]
+fn a_library_that_cannot_be_identified_is_reported() {
+    require_root();
+    assert!(users_may_trace(), "the kernel lacks what this test needs");
+    let pair = Pair::build("c/library.c", "gcc -O2 -shared -fPIC -Wl,--build-id=none -Wl,-z,noseparate-code");
+    pair.diff();
+    drop(pair.start_host("c/library_host.c", "gcc -O2"));
+    let (nobody, library) = (Nobody::new(&pair), pair.directory().join("libfixture.so"));
+    let mut target = Target::start(nobody.command(&pair.directory().join("host")));
+    target.ask("3");
+    let file = std::fs::File::options().write(true).open(&library).unwrap();
+    std::fs::remove_file(&library).unwrap();
+    let words = ["libfixture.so", "may be this build", "CAP_CHECKPOINT_RESTORE"];
+    refused(&nobody.operate("apply", &pair, &target), "no-permission", &words);
+    let all = finish(nobody.command(&nobody.suture).args(["--json", "apply", "--all"]).arg(&pair.delta));
+    refused(&all, "no-permission", &words);
+    // This removes its section headers.
+    std::os::unix::fs::FileExt::write_all_at(&file, &[0; 8], 0x28).unwrap();
+    refused(&pair.operate(&["apply"], &target, &[]), "unsupported", &["may be this build"]);
+}
+
+#[test]
 fn processes_that_a_user_cannot_inspect_are_counted() {
     require_root();
     assert!(users_may_trace(), "the kernel lacks what this test needs");

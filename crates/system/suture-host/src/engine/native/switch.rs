@@ -132,12 +132,16 @@ fn applied(pid: i32) -> Result<Vec<Replaced>, Refusal> {
     Ok(patches)
 }
 
-/// Whether a process runs the build that a part is for, or has the part.
+/// Whether a process runs or may run the build that a part is for, or has the part.
 pub(super) fn concerns(part: &Part<'_>, target: &TargetProcess) -> bool {
     let has_patch = |id: &str| target.applied().any(|image| image.record.id.starts_with(id));
     match part {
         Part::Every => target.applied().next().is_some(),
-        Part::Delta(delta, id) => target.copies(&delta.meta.old.build_id).next().is_some() || has_patch(id),
+        Part::Delta(delta, id) => {
+            target.copies(&delta.meta.old.build_id).next().is_some()
+                || has_patch(id)
+                || target.unidentified(delta).is_some()
+        }
         Part::Id(prefix) => has_patch(prefix),
     }
 }
