@@ -164,14 +164,17 @@ impl Repositories {
         history.is_ok_and(|all| all.iter().any(|(hash, _)| *hash == commit.hash))
     }
 
-    /// The commits before the `fixed` release whose messages have one of these ids.
-    pub(super) fn naming(&mut self, repository: &str, ids: &BTreeSet<String>, fixed: &str) -> Vec<FixLink> {
-        let history = self.history(repository, &repository, fixed).into_iter().flatten();
-        let found = history.filter(|(_, message)| ids.iter().any(|id| mentions(message, id)));
-        found
-            .flat_map(|(hash, _)| format!("{repository}/commit/{hash}").try_into())
-            .map(FixLink::Commit)
-            .collect()
+    /// The commits before a release whose messages have one of these ids. `None` if the release has no tag.
+    pub(super) fn naming(
+        &mut self,
+        repository: &str,
+        ids: &BTreeSet<String>,
+        release: &str,
+    ) -> Result<Option<Vec<Commit>>, PortError> {
+        let history = self.history(repository, &repository, release)?;
+        let found = history.iter().filter(|(_, message)| ids.iter().any(|id| mentions(message, id)));
+        let commits = found.flat_map(|(hash, _)| format!("{repository}/commit/{hash}").try_into());
+        Ok((!history.is_empty()).then(|| commits.collect()))
     }
 
     /// The commits between two releases that have the `wanted` words, and whether that is hardly a coincidence.

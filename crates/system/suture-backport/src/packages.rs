@@ -32,38 +32,43 @@ impl PackageCommits {
         let mut all = Self { by_id: BTreeMap::new(), is_incomplete: false };
         for (id, fix) in fixes {
             on_step(&format!("fetching the commits of {id}"));
-            let commits = match commits(&mut repositories, &places, (id, fix), releases) {
-                Ok(commits) if commits.is_empty() => {
-                    Err("neither Debian's tracker nor the message of a commit names its fix".to_owned())
-                }
-                result => result.map_err(|error| {
-                    all.is_incomplete = true;
-                    error.to_string()
-                }),
-            };
+            let commits = commits(&mut repositories, &places, (id, fix), releases).unwrap_or_else(|error| {
+                all.is_incomplete = true;
+                Err(error.to_string())
+            });
             all.by_id.insert(id.clone(), commits);
         }
         all
     }
 }
 
-/// `places` are the repositories in which messages may name the vulnerability.
+/// `places` are the repositories in which messages may name the vulnerability. The outer error may pass.
 fn commits(
     repositories: &mut Repositories,
     places: &BTreeSet<String>,
     (id, fix): (&str, &FixLocation),
     [running, fixed]: [&str; 2],
-) -> Result<Vec<Commit>, PortError> {
-    let mut found = fix.tracked.clone();
+) -> Result<Result<Vec<Commit>, String>, PortError> {
+    let (mut found, mut unread, mut is_searched) = (fix.tracked.clone(), Vec::new(), false);
     for repository in places {
-        let [earlier, named] =
-            [running, fixed].map(|release| repositories.naming(repository, &[id.to_owned()].into(), release));
-        found.extend(named.into_iter().filter(|link| !earlier.contains(link)).filter_map(
-            |link| match link {
-                FixLink::Commit(commit) => Some(commit),
-                FixLink::Review(_) => None,
-            },
-        ));
+        match [running, fixed]
+            .map(|release| repositories.naming(repository, &[id.to_owned()].into(), release))
+        {
+            [Ok(earlier), Ok(named)] => {
+                is_searched |= named.is_some();
+                found.extend(
+                    named.into_iter().flatten().filter(|own| earlier.iter().flatten().all(|old| old != own)),
+                );
+            }
+            [Err(error), _] | [_, Err(error)] => unread.push((repository, error)),
+        }
+    }
+    // A history that can't be read may name the fix, or another part of it.
+    let matters = |repository: &String| {
+        found.iter().any(|own| own.repository == *repository) || found.is_empty() && !is_searched
+    };
+    if let Some((_, error)) = unread.into_iter().find(|(repository, _)| matters(repository)) {
+        return Err(error);
     }
     // An advisory's link may be another part of the fix, but by itself it proves nothing.
     for link in &fix.commits {
@@ -73,11 +78,19 @@ fn commits(
             _ => {}
         }
     }
+    if found.is_empty() {
+        return Ok(Err(match places.first().filter(|_| !is_searched) {
+            Some(repository) => {
+                format!("Debian's tracker doesn't name its fix, and {repository} has no tag for {fixed}")
+            }
+            None => "neither Debian's tracker nor the message of a commit names its fix".to_owned(),
+        }));
+    }
     let mut seen = BTreeSet::new();
     found.retain(|commit| seen.insert(commit.hash.clone()));
     let fetch = |commit| {
         let fetched = repositories.fetch(&commit)?;
         Ok(Commit { name: commit.to_string(), subject: fetched.subject, changes: fetched.changes })
     };
-    found.into_iter().map(fetch).collect()
+    found.into_iter().map(fetch).collect::<Result<_, _>>().map(Ok)
 }

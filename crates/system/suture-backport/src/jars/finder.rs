@@ -192,9 +192,10 @@ impl Finder {
         links.retain(|link| !self.git.is_in(link, sources.running.version()));
         let is_lost = self.git.resolve(&links, release).map_or(true, |found| found.iter().all(Vec::is_empty));
         let repository = is_lost.then(|| sources.repository()).transpose()?.flatten();
-        let naming: Vec<_> =
-            repository.iter().flat_map(|own| self.git.naming(own, &location.names, release)).collect();
-        links.extend(naming.clone());
+        let naming =
+            repository.as_ref().and_then(|own| self.git.naming(own, &location.names, release).ok()?);
+        let naming = naming.unwrap_or_default();
+        links.extend(naming.iter().cloned().map(FixLink::Commit));
         fix.known = self.git.changes(&links, release).unwrap_or_default();
         if let (Some(repository), Ok(reference @ Reference { before: Some(before), .. }), []) =
             (&repository, &fix.reference, &naming[..])

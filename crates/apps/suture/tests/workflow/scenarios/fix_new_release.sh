@@ -53,6 +53,7 @@ echo '== A link that nobody vouches for starts no build.'
 EDIT=".references = [{type: \"FIX\", url: \"$unrelated\"}]" advisory CVE-2099-0003 Debian:12 cserver 0 1.1-1
 exits 3 suture fix cserver --yes --verbose
 prints 'no fix can be located'
+prints 'has no tag for 1.1'
 omits 'building the package'
 
 echo "== The tag shows the release's commits, and the tracker names others."
@@ -62,6 +63,13 @@ printf 'CVE-2099-%s\n\t- cserver 1.1-1\n\tNOTE: %s\n\tNOTE: Fixed by: %s (v1.1)\
   0001 "Introduced with: $unrelated" "$tracked" 0004 https://example.org/news "$grown" 0005 https://example.org/news "$inlined" 0006 https://example.org/news "$tracked" > $ADVISORIES/CVE/list
 # A link that can't be followed may be the other half of a fix.
 EDIT=".references = ([\"$tracked\", \"${tracked/upstream/missing}\"] | map({type: \"FIX\", url: .}))" advisory CVE-2099-0006 Debian:12 cserver 0 1.1-1
+# So may a commit of a history that the host doesn't send. The next run asks again.
+git -C upstream config uploadpack.allowFilter true
+git -C upstream config uploadpackfilter.tree.allow false
+exits 3 suture fix cserver --yes --verbose
+prints "can't be fetched"
+omits 'building the package'
+git -C upstream config --unset uploadpackfilter.tree.allow
 exits 3 suture fix cserver --yes --probation 1s --json
 states patched patched open open patched open
 json '[.updates[].fates[].why // empty] | (.[0] | contains("names its fix")) and (.[1] | contains("state"))'
