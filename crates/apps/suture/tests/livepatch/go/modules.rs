@@ -7,8 +7,9 @@ use std::process::Command;
 use super::{DEBIAN, INSTALLED, done, shell};
 use crate::support::{Pair, Ran, Target, finish, run};
 
+/// `math/rand` links the settings of GODEBUG, which the other packages of Go 1.27 lack.
 const MAIN: &str = r#"package main
-import ("bufio"; "fmt"; "html"; "os"; "example.org/words")
+import ("bufio"; "fmt"; "html"; _ "math/rand"; "os"; "example.org/words")
 //go:noinline
 func answer() string { return words.First() + " " + words.Second() + " " + html.UnescapeString("std") }
 func main() { for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { fmt.Println(answer()) } }
