@@ -171,6 +171,8 @@ fn without_module(target: &TargetProcess, request: &Request<'_>) -> Result<Plan,
     let was_there = target.images.iter().any(|image| image.record.id.starts_with(request.patch.id()));
     match (request.goal, request.patch) {
         (Goal::Revert, _) if was_there => Ok(ALREADY),
+        // A patch's record would have identified the module.
+        (Goal::Revert, Patch::Delta { delta, .. }) if target.unidentified(delta).is_some() => Ok(ALREADY),
         (Goal::Apply { .. } | Goal::Revert, Patch::Delta { delta, .. }) => Err(wrong_build(target, delta)),
         _ => Err(Refusal::NotApplied),
     }

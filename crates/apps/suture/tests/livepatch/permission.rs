@@ -137,6 +137,9 @@ fn a_library_that_cannot_be_identified_is_reported() {
     refused(&nobody.operate("apply", &pair, &target), "no-permission", &words);
     let all = finish(nobody.command(&nobody.suture).args(["--json", "apply", "--all"]).arg(&pair.delta));
     refused(&all, "no-permission", &words);
+    let reverted =
+        finish(nobody.command(&nobody.suture).args(["--json", "revert", "--all"]).arg(&pair.delta));
+    assert_eq!((reverted.outcome(), reverted.exit), ("already", Some(0)), "{reverted:?}");
     // This removes its section headers.
     std::os::unix::fs::FileExt::write_all_at(&file, &[0; 8], 0x28).unwrap();
     refused(&pair.operate(&["apply"], &target, &[]), "unsupported", &["may be this build"]);
