@@ -4,7 +4,8 @@ use std::fs;
 use std::process::Command;
 
 use nix::sys::signal::Signal;
-use suture_fleet_api::act::Steering;
+use suture_fleet_api::act::{self, Steering};
+use suture_fleet_api::record::Record;
 use suture_fleet_api::view::RolloutState::{Completed, Paused, RolledBack};
 use suture_transport::OperatorClient;
 
@@ -121,24 +122,51 @@ fn a_rollback_that_only_the_nodes_remember_pauses_the_rollout() {
     fleet.await_state("fix", RolledBack);
 }
 
-#[test]
-fn after_a_restore_from_a_backup_a_rollback_reaches_nodes_that_the_log_calls_unpatched() {
-    let mut fleet = Fleet::start("backup", "");
-    let mut nodes = with_canary(&fleet);
+fn back_up(fleet: &Fleet) {
     let backup =
         "import sqlite3; sqlite3.connect('server/fleet.db').backup(sqlite3.connect('server/old.db'))";
     assert!(
         Command::new("python3").args(["-c", backup]).current_dir(&fleet.here).status().unwrap().success()
     );
-    promote(&fleet);
-    fleet.await_state("fix", Completed);
+}
+
+/// Returns when the server has noticed the loss.
+fn restore(fleet: &mut Fleet) {
     let settings = fleet.here.join("server/server.toml");
     fs::write(&settings, fs::read_to_string(&settings).unwrap().replace("fleet.db", "old.db")).unwrap();
     fleet.start_server();
     until("the loss", || fleet.count("server.entries-lost"), |count| *count > 0);
+}
+
+#[test]
+fn after_a_restore_from_a_backup_a_rollback_reaches_nodes_that_the_log_calls_unpatched() {
+    let mut fleet = Fleet::start("backup", "");
+    let mut nodes = with_canary(&fleet);
+    back_up(&fleet);
+    promote(&fleet);
+    fleet.await_state("fix", Completed);
+    restore(&mut fleet);
     fleet.steer("fix", Steering::RollBack(1)).unwrap();
     fleet.await_state("fix", RolledBack);
     assert_eq!(running(&mut nodes, "old"), 3);
+}
+
+#[test]
+fn a_standing_rule_goes_on_after_a_restore_from_a_later_backup() {
+    let mut fleet = Fleet::start("later-backup", "");
+    let mut nodes = with_canary(&fleet);
+    promote(&fleet);
+    fleet.await_state("fix", Completed);
+    back_up(&fleet);
+    // The nodes learn of entries that the backup lacks, and that leave the rule as it is.
+    fleet.act(act::Command::Audit).unwrap();
+    let audits = || fleet.records().iter().filter(|own| matches!(own, Record::Audited { .. })).count();
+    until("the audits", audits, |count| *count == 3);
+    restore(&mut fleet);
+    until("the rule's return", || fleet.count("server.recovered"), |count| *count > 0);
+    fleet.await_state("fix", Completed);
+    nodes[0].start_target();
+    until("the patch of a new process", || running(&mut nodes, "fixed"), |count| *count == 3);
 }
 
 #[test]

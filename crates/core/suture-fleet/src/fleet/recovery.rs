@@ -335,7 +335,9 @@ impl Fleet {
                 return self.recovery.is_lost = true;
             }
             Record::Acted { act, .. } => match &act.command {
-                Command::Acknowledge => return self.recovery.is_lost = false,
+                Command::Acknowledge => {
+                    return (self.recovery.is_lost, self.recovery.before_loss) = (false, None);
+                }
                 Command::Revoke(node) | Command::Retire(node) => {
                     self.nodes.by_name.get(node).is_some_and(|own| own.is_carrier)
                 }

@@ -90,10 +90,12 @@ fn a_backup_is_brought_up_to_date() {
 
 #[test]
 fn a_backup_with_the_last_deposit_keeps_its_rules_unless_a_node_knows_of_a_later_decision() {
-    for has_changed_since in [false, true] {
+    for (request, has_changed_since) in
+        [(Steering::Pause, false), (Steering::RollBack(1), false), (Steering::RollBack(1), true)]
+    {
         let mut world = completed();
         let (backup, stored) = (world.log().len(), world.offer(None));
-        world.steer("fix", Steering::Pause).unwrap();
+        world.steer("fix", request).unwrap();
         let (newer, seen) = (world.offer(None), world.report("b", |_| {}).unwrap().position);
         let lost = world.log().len() - backup;
         world.restart(lost, 1);
