@@ -36,7 +36,7 @@ pub enum Event {
     Ordered(String, Order),
     /// This node has carried out its order.
     Confirmed(String),
-    /// This node follows a standing rule, and needs a new order: a process lacks the patch, or the log has lost its last order.
+    /// Only the standing rule applies to this node now, because a process needs a new order, or the log has lost the last one.
     OrderExpired(String),
     /// This node didn't get the patch, for this reason.
     AttemptFailed(String, String),

@@ -42,7 +42,8 @@ impl PackageCommits {
     }
 }
 
-/// `places` are the repositories in which messages may name the vulnerability. The outer error may pass.
+/// `places` are the repositories in which messages may name the vulnerability.
+/// The outer error is a failed download, and the inner one says why no commit is known.
 fn commits(
     repositories: &mut Repositories,
     places: &BTreeSet<String>,
