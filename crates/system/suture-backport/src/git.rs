@@ -161,15 +161,10 @@ impl Git {
         Ok(listed.lines().map(str::to_owned).collect())
     }
 
-    /// The last commits before a release. It is empty if no tag ends with that version.
+    /// The last commits before a release. It is empty if that has no tag.
     pub(super) fn history(&self, repository: &str, version: &str) -> Result<History, String> {
-        let version = version.trim_start_matches('v').trim_end_matches("+incompatible");
-        let tags = self.text(&["ls-remote", "--tags", "--refs", "--", repository, &format!("*{version}")])?;
-        let is_release = |tag: &&str| {
-            let prefix = tag.strip_suffix(version).filter(|prefix| prefix.starts_with("refs/tags/"));
-            prefix.is_some_and(|prefix| !prefix.ends_with(|last: char| last.is_ascii_digit() || last == '.'))
-        };
-        let Some(tag) = tags.split_whitespace().filter(is_release).min_by_key(|tag| tag.len()) else {
+        let tags = self.text(&["ls-remote", "--tags", "--refs", "--", repository])?;
+        let Some(tag) = tag_of(version, &tags) else {
             return Ok(History::new());
         };
         self.run(&[
@@ -186,5 +181,52 @@ impl Git {
         let commits =
             log.split('\0').filter_map(|entry| entry.trim_start().strip_prefix("commit ")?.split_once('\n'));
         Ok(commits.map(|(hash, message)| (hash.to_owned(), message.to_owned())).collect())
+    }
+}
+
+/// The tag of a release among those that `ls-remote` has listed. Older projects write `1.2.3` as `REL_1_2_3` or `NSD_1_2_3_REL`.
+fn tag_of<'t>(version: &str, listed: &'t str) -> Option<&'t str> {
+    let version = version.trim_start_matches('v').trim_end_matches("+incompatible");
+    let find = |version: &str, separator: char| {
+        let is_release = |tag: &&str| {
+            let Some(name) = tag.strip_prefix("refs/tags/").map(str::to_lowercase) else { return false };
+            let name = ["_rel", "_release"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(&name);
+            name.strip_suffix(version).is_some_and(|prefix| {
+                !prefix.ends_with('.')
+                    && !prefix.trim_end_matches(separator).ends_with(|last: char| last.is_ascii_digit())
+            })
+        };
+        listed.split_whitespace().filter(is_release).min_by_key(|tag| tag.len())
+    };
+    let version = version.to_lowercase();
+    let plain = version.replace('.', "_");
+    // OpenSSH has `V_10_0_P2` for 10.0p2.
+    find(&version, '.').or_else(|| find(&plain, '_')).or_else(|| find(&plain.replace('p', "_p"), '_'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_is_found_by_the_usual_forms_of_tags() {
+        let all = [
+            ("v1.6.0", "v1.6.0"),
+            ("1.0.8", "bzip2-1.0.8"),
+            ("4.1.9.Final", "netty-4.1.9.Final"),
+            ("17.6", "REL_17_6"),
+            ("8.14.1", "curl-8_14_1"),
+            ("4.12.0", "NSD_4_12_0_REL"),
+            ("10.0p2", "V_10_0_P2"),
+            ("1.1.1w", "OpenSSL_1_1_1w"),
+        ];
+        let listed =
+            all.map(|(_, tag)| format!("0123\trefs/tags/{tag}\n")).concat() + "0123\trefs/tags/api/v1.6.0\n";
+        for (version, tag) in all {
+            assert_eq!(tag_of(version, &listed), Some(&*format!("refs/tags/{tag}")));
+        }
+        for part in ["6.0", "7.6", "14.1", "12.0", "10.0", "1.1.1"] {
+            assert_eq!(tag_of(part, &listed), None, "{part}");
+        }
     }
 }

@@ -32,10 +32,11 @@ impl PackageCommits {
         let mut all = Self { by_id: BTreeMap::new(), is_incomplete: false };
         for (id, fix) in fixes {
             on_step(&format!("fetching the commits of {id}"));
-            let commits = commits(&mut repositories, &places, (id, fix), releases).unwrap_or_else(|error| {
-                all.is_incomplete = true;
-                Err(error.to_string())
-            });
+            let commits =
+                commits(&mut repositories, &places, (id, fix), releases, on_step).unwrap_or_else(|error| {
+                    all.is_incomplete = true;
+                    Err(error.to_string())
+                });
             all.by_id.insert(id.clone(), commits);
         }
         all
@@ -49,6 +50,7 @@ fn commits(
     places: &BTreeSet<String>,
     (id, fix): (&str, &FixLocation),
     [running, fixed]: [&str; 2],
+    on_step: &mut dyn FnMut(&str),
 ) -> Result<Result<Vec<Commit>, String>, PortError> {
     let (mut found, mut unread, mut is_searched) = (fix.tracked.clone(), Vec::new(), false);
     for repository in places {
@@ -57,6 +59,11 @@ fn commits(
         {
             [Ok(earlier), Ok(named)] => {
                 is_searched |= named.is_some();
+                if named.is_none() && fix.tracked.iter().any(|own| own.repository == *repository) {
+                    on_step(&format!(
+                        "{repository} has no tag for {fixed}, so no commits beside the tracker's are known"
+                    ));
+                }
                 found.extend(
                     named.into_iter().flatten().filter(|own| earlier.iter().flatten().all(|old| old != own)),
                 );

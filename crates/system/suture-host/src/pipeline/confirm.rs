@@ -7,9 +7,10 @@ use std::path::Path;
 
 use suture_builder::Pair;
 use suture_builder::series::{Part, Series};
-use suture_delta::report::Report;
+use suture_delta::report::{ChangedFunction, Report};
 use suture_diff::impact::CallGraph;
 use suture_elf::Build;
+use suture_elf::debug::{DebugInfo, DebugSections, FunctionInfo, Inlined};
 
 use crate::Failure;
 use crate::comparison::{BuildFile, Compared, Settings};
@@ -38,7 +39,7 @@ pub(super) fn differences(
     let [old, new] = [&built.new, &whole.0.new].map(|content| BuildFile { path: artifact, content });
     let rest = Compared::of(&old, &new, &Settings::default(), None)?;
     let own: BTreeSet<_> = affected(report).map(|(name, _)| stem(name)).collect();
-    let starts = &own | &edited((series, part), &own, whole.1);
+    let starts = &(&own | &edited((series, part), &own, whole.1)) | &inlining((series, part), whole);
     // A comparison that ends early lists nothing.
     let Report { changed, data, .. } = &rest.report;
     if changed.is_empty() && data.is_empty() && rest.delta.is_none() && !rest.changes_nothing() {
@@ -79,6 +80,34 @@ fn edited<'r>(
         }
     }
     all
+}
+
+/// The functions that the whole update changes, and that have a copy of a function which a part edits.
+fn inlining<'r>((series, part): (&Series, &Part), (pair, whole): Sample<'r>) -> BTreeSet<&'r str> {
+    let hosts = |content| {
+        let build = Build::parse(content).ok()?;
+        let sections = DebugSections::load(&build).ok()?;
+        let debug = DebugInfo::new(&sections).ok()?;
+        let Inlined { functions, copies } =
+            debug.inlined(&|function| !series.lines(part, &function.file).is_empty()).ok()?;
+        let is_edited = |function: &FunctionInfo| {
+            let others = functions.iter().map(|other| (&other.file, other.line));
+            let others = others.chain(whole.changed.iter().map(|other| (&other.file, other.line)));
+            let later = others.filter(|(file, line)| **file == function.file && *line > function.line);
+            let end = later.map(|(_, line)| line).min().unwrap_or(u32::MAX);
+            series.lines(part, &function.file).iter().any(|line| (function.line..end).contains(line))
+        };
+        let edited: Vec<_> = functions.iter().map(is_edited).collect();
+        let copies = copies.iter().filter(|copy| edited[copy.function as usize]);
+        Some(copies.filter_map(|copy| debug.function_at(copy.start)).collect::<Vec<_>>())
+    };
+    let found = [&pair.old, &pair.new].map(|content| hosts(content));
+    // Without debug information, any of them may have a copy.
+    let has_copy = |function: &&ChangedFunction| {
+        let is_it = |host: &FunctionInfo| stem(host.linkage()) == stem(&function.symbol);
+        found.iter().any(|hosts| hosts.as_ref().is_none_or(|hosts| hosts.iter().any(is_it)))
+    };
+    whole.changed.iter().filter(has_copy).map(|function| stem(&function.name)).collect()
 }
 
 /// The functions that behave differently, with their source files.

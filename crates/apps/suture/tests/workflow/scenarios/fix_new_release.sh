@@ -13,8 +13,8 @@ change() {
 }
 
 {
-  printf '%s\n' '#include <stdio.h>' 'const char *tracked(void), *named(void), *linked(void), *grown(void), *inlined(void), *other(void);'
-  c_source '' | sed 's/^  send(.*/  dprintf(client, "%s %s %s %s %s %s\\n", tracked(), named(), linked(), grown(), inlined(), other());/'
+  printf '%s\n' '#include <stdio.h>' 'const char *tracked(void), *named(void), *linked(void), *grown(void), *inlined(void), *other(void), *after(void);'
+  c_source '' | sed 's/^  send(.*/  dprintf(client, "%s %s %s %s %s %s %s\\n", tracked(), named(), linked(), grown(), inlined(), other(), after());/'
 } | commit server.c
 {
   echo 'const char *helper(int);'
@@ -26,7 +26,11 @@ echo 'const char *helper(int is_strict) { return "open"; }' | commit helper.c
   echo 'static const char *mode(int is_strict) { return "open"; }' && function_of unused 0
   printf 'static const char *chosen(void) { return mode(0); }\n\n\n' && function_of inlined 'chosen()'
 } | commit modes.c
-git -C upstream tag v1.0
+{
+  printf 'volatile int flag;\nstatic const char *level(int is_strict) { return "open"; }\n\n\n\n\n\n\n\n' && function_of before '"old"'
+  printf 'static const char *picked(void) { return flag ? "" : level(0); }\n\n\n' && function_of after 'picked()'
+} | commit levels.c
+git -C upstream tag REL_1_0
 UPSTREAM=upstream c_package 1.0-1 vulnerable 'First release.'
 
 # The first fix relies on an earlier commit that nothing names.
@@ -38,8 +42,11 @@ grown=$(change 'Count more' state.c 's/long used/long limit, used/; s/"open"/"cl
 # The last one does so too. It is in an inlined function, and by itself leaves the program as it is.
 change 'Add another strict mode' modes.c 's/"open"/is_strict ? "closed" : "open"/' > /dev/null
 inlined=$(change 'Be stricter' modes.c 's/mode(0)/mode(1)/')
+# This one is inlined too, but also changes the function before that.
+change 'Add a strict level' levels.c 's/"open"/is_strict ? "closed" : "open"/' > /dev/null
+change 'Fix CVE-2099-0007' levels.c 's/level(0)/level(1)/; s/"old"/"new"/' > /dev/null
 change 'Fix CVE-2099-0002' checks.c '/named/s/open/closed/' > /dev/null
-UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5,6}.'
+UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5,6,7}.'
 publish release 1.0-1/*
 publish security 1.1-1/*
 cache_base_system
@@ -57,7 +64,7 @@ prints 'has no tag for 1.1'
 omits 'building the package'
 
 echo "== The tag shows the release's commits, and the tracker names others."
-git -C upstream tag v1.1
+git -C upstream tag REL_1_1
 mkdir $ADVISORIES/CVE
 printf 'CVE-2099-%s\n\t- cserver 1.1-1\n\tNOTE: %s\n\tNOTE: Fixed by: %s (v1.1)\n' \
   0001 "Introduced with: $unrelated" "$tracked" 0004 https://example.org/news "$grown" 0005 https://example.org/news "$inlined" 0006 https://example.org/news "$tracked" > $ADVISORIES/CVE/list
@@ -71,8 +78,8 @@ prints "can't be fetched"
 omits 'building the package'
 git -C upstream config --unset uploadpackfilter.tree.allow
 exits 3 suture fix cserver --yes --probation 1s --json
-states patched patched open open patched open
+states patched patched open open patched open patched
 json '[.updates[].fates[].why // empty] | (.[0] | contains("names its fix")) and (.[1] | contains("state"))'
-answers 'closed closed open open closed old'
+answers 'closed closed open open closed old closed'
 exits 0 suture fix --undo --yes
-answers 'open open open open open old'
+answers 'open open open open open old open'
