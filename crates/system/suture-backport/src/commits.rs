@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use roxmltree::{Document, Node};
 use suture_advisory::incoming::{FixLink, Review, mentions, words};
 use suture_advisory::recipe::{Commit, is_inner_path};
 
@@ -347,7 +348,29 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
 
 fn is_idle(path: &Path, sides: &[Content; 2]) -> bool {
     let texts = sides.each_ref().map(|side| side.as_deref().unwrap_or_default());
+    if path.ends_with("pom.xml") {
+        return matches!(texts.map(requirements), [Some(old), Some(new)] if old == new);
+    }
     is_test(path) || !is_code(path) && is_stamp_or_document(&path.to_string_lossy(), texts)
+}
+
+/// The values in a POM, apart from its plugins and the libraries of its tests. The release's classes show what those do to a jar.
+fn requirements(pom: &[u8]) -> Option<Vec<String>> {
+    let is_for_tests = |node: Node<'_, '_>| {
+        node.children()
+            .any(|own| own.has_tag_name("scope") && own.text().is_some_and(|text| text.trim() == "test"))
+    };
+    let is_aside = |node: Node<'_, '_>| {
+        node.has_tag_name("build") || node.has_tag_name("reporting") || is_for_tests(node)
+    };
+    let text = String::from_utf8_lossy(pom);
+    let document = Document::parse(&text).ok()?;
+    let values = document.descendants().filter(|node| node.is_text() && !node.ancestors().any(is_aside));
+    let value = |node: Node<'_, '_>| {
+        let text = node.text().map(str::trim).filter(|text| !text.is_empty())?;
+        Some(format!("{}={text}", node.parent()?.tag_name().name()))
+    };
+    Some(values.filter_map(value).collect())
 }
 
 pub(super) fn is_test(path: &Path) -> bool {
@@ -383,5 +406,22 @@ mod tests {
         assert_eq!(["core/test/org/GateTest.java", "NEWS.md", "CHANGES.txt"].map(with), [Some(1); 3]);
         assert_eq!(with("core/main/org/doc/Page.java"), Some(2));
         assert_eq!(["web/main/org/Web.java", "core/pom.xml", "core/main/go.mod"].map(with), [None; 3]);
+    }
+
+    #[test]
+    fn a_pom_is_a_part_of_a_fix_only_by_what_it_requires() {
+        let is_idle_with = |added: &str| {
+            let pom = |more| format!("<project xmlns='urn:pom'><version>1</version>{more}</project>");
+            is_idle("core/pom.xml".as_ref(), &[pom(""), pom(added)].map(|text| Some(text.as_bytes().into())))
+        };
+        let library = |scope| {
+            format!("<dependencies><dependency><artifactId>a</artifactId>{scope}</dependency></dependencies>")
+        };
+        assert!(is_idle_with("<!-- A note. --><build><plugins><plugin>checker</plugin></plugins></build>"));
+        assert!(is_idle_with(&library("<scope>test</scope>")));
+        assert!(
+            !is_idle_with(&library("")) && !is_idle_with("<properties><a.version>2</a.version></properties>")
+        );
+        assert!(!is_idle_with("<broken"));
     }
 }

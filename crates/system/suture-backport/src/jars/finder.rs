@@ -192,9 +192,11 @@ impl Finder {
         links.retain(|link| !self.git.is_in(link, sources.running.version()));
         let is_lost = self.git.resolve(&links, release).map_or(true, |found| found.iter().all(Vec::is_empty));
         let repository = is_lost.then(|| sources.repository()).transpose()?.flatten();
-        let naming =
-            repository.as_ref().and_then(|own| self.git.naming(own, &location.names, release).ok()?);
-        let naming = naming.unwrap_or_default();
+        let naming = repository.as_ref().map(|own| self.git.naming(own, &location.names, release));
+        let naming = match naming.transpose() {
+            Err(error) if links.is_empty() => return Ok(Some(Err(error.into()))),
+            naming => naming.ok().flatten().flatten().unwrap_or_default(),
+        };
         links.extend(naming.iter().cloned().map(FixLink::Commit));
         fix.known = self.git.changes(&links, release).unwrap_or_default();
         if let (Some(repository), Ok(reference @ Reference { before: Some(before), .. }), []) =

@@ -33,6 +33,7 @@ release() {
 }
 
 commit manual.pdf <<< large
+commit pom.xml <<< '<project/>'
 code '"old"' old | commit java/Answer.java
 code '"old"' old | maven_release 1.0.0
 java_daemon
@@ -43,6 +44,7 @@ export MORE=Later.java
 # The fix conflicts without this change. The new superclass keeps each whole release from going live.
 release 1.0.1 '"OLD".toLowerCase()' old
 test_of first
+echo '<project><build><plugins><plugin>checker</plugin></plugins></build></project>' > upstream/pom.xml
 code '"NEW ".toLowerCase().trim()' old | commit java/Answer.java 'Escape the quotes in all greetings'
 # The release no longer has that line.
 code '"NEW".toLowerCase()' old | commit java/Answer.java 'Simplify'
@@ -58,6 +60,13 @@ mkdir lib
 cp server-1.0.0.jar repository/answer-1.0.0.jar lib
 start_java -cp "$WORK/lib/*" Server
 answers 'old old'
+
+# A history that the host doesn't send is named, and asked for again.
+git -C upstream config uploadpackfilter.tree.allow false
+exits 3 suture fix "$PID" --advisories "$ADVISORIES" --yes --verbose
+prints "https://example.org/upstream can't be fetched"
+git -C upstream config --unset uploadpackfilter.tree.allow
+rm /var/cache/suture/drafts/*
 
 exits 3 suture fix "$PID" --advisories "$ADVISORIES" --yes --probation 1s --json
 states patched open
