@@ -11,7 +11,7 @@ use suture_text::page::listed;
 pub enum TestOutcome {
     /// It has passed.
     Passed,
-    /// It has failed twice in a row.
+    /// It has failed, and twice in a row if that confirms or refuses a port.
     Failed,
     /// It has no result, for this reason.
     NotRun(String),

@@ -38,7 +38,7 @@ use suture_builder::BuildError;
 use suture_builder::ModuleFix;
 use suture_builder::Recipe;
 use suture_builder::go::modules::{STANDARD, named_in, spelt};
-use suture_builder::test_run::{Outcomes, not_run};
+use suture_builder::test_run::{Results, not_run};
 use suture_builder::{Builds, Order, Pair};
 use suture_proposal::update::FixStatus;
 
@@ -424,16 +424,13 @@ impl Ports for GoFixes<'_> {
         tests: &[&Test],
         source: &Source,
         deadline: Instant,
-    ) -> Result<Outcomes, BuildError> {
-        match self.diff(source)?.zip(self.builds.as_mut()) {
-            Some(((fix, port), builds)) => {
-                builds.test(&fix.diff, self.suites.package(&mut self.trees, tests, &port)?, deadline)
-            }
-            None => Ok(tests
-                .iter()
-                .map(|test| (test.name.clone(), not_run("that source can't be built here")))
-                .collect()),
-        }
+    ) -> Result<Results, BuildError> {
+        let Some(((fix, port), builds)) = self.diff(source)?.zip(self.builds.as_mut()) else {
+            let unbuilt =
+                |test: &&Test| Ok([(test.name.clone(), not_run("that source can't be built here"))].into());
+            return Ok(tests.iter().map(unbuilt).collect());
+        };
+        builds.test(&fix.diff, self.suites.package(&mut self.trees, tests, (source, &port))?, deadline)
     }
 
     fn lacks_source(&self, fix: usize) -> bool {

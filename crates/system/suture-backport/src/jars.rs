@@ -16,7 +16,7 @@ use suture_builder::maven::Coordinates;
 use suture_builder::maven::junit::Suite;
 use suture_builder::maven::rebuild::{Beside, Rebuilder, diff};
 use suture_builder::maven::sources::Sources;
-use suture_builder::test_run::{NO_TIME, Outcomes, not_run};
+use suture_builder::test_run::{NO_TIME, Outcomes, Results, not_run};
 use suture_builder::{BuildError, ModuleFix, Pair, PortError};
 use suture_classes::jar::Jar;
 use suture_classes::reach::Methods;
@@ -24,7 +24,7 @@ use suture_delta::report::Report;
 use suture_search::Search;
 use suture_text::page::counted;
 
-use self::finder::{Finder, Fix, tolerated};
+use self::finder::{Finder, Fix, Missing, tolerated};
 use self::reference::Published;
 use crate::blame::{self, Complaint, Match, Place};
 use crate::judge::{Doubt, Source, Test};
@@ -127,6 +127,26 @@ impl JarFixes {
     pub fn path(&self) -> PathBuf {
         self.rebuilder.path()
     }
+
+    /// The outcomes of all tests of a suite that have run on this jar.
+    fn run_suite(&mut self, tests: &[&Test], jar: &[u8], deadline: Instant) -> Result<Outcomes, BuildError> {
+        let mut names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
+        // Many sources give one jar.
+        let open = Jar::open(jar, jar.len() as u64).ok();
+        let key = (tests[0].suite, open.as_ref().map(Jar::build_id));
+        let mut known = self.outcomes.remove(&key).unwrap_or_default();
+        names.retain(|name| known.get(*name).is_none_or(|outcome| *outcome == not_run(NO_TIME)));
+        if !names.is_empty() {
+            let owner = self.fixes.iter().position(|fix| fix.tests.contains(tests[0])).unwrap_or_default();
+            let reference = self.fixes[owner].reference.as_ref().ok();
+            let added = &reference.zip(open.as_ref()).map_or_default(|(own, jar)| own.lacked_by(jar));
+            let (file, release) = &self.suites[tests[0].suite];
+            let release = &tolerated(self.sources(owner).jar(Some(release)))?.unwrap_or_default();
+            known.extend(self.rebuilder.test(jar, &Suite { file, added, release }, &names, deadline)?);
+        }
+        self.outcomes.insert(key, known.clone());
+        Ok(known)
+    }
 }
 
 fn merged(
@@ -219,7 +239,11 @@ impl Ports for JarFixes {
                 FixStatus::Open(match (&all[..], &missing[..]) {
                     ([], []) => "no commit or single release is known to hold its fix".to_owned(),
                     ([], _) => missing.iter().map(|own| own.why.as_str()).collect::<Vec<_>>().join("; and "),
-                    _ => reason(&all),
+                    // A commit that is out of reach may give a better port.
+                    _ => match missing.iter().find(|own| own.may_be_transient) {
+                        Some(Missing { why, .. }) => format!("{}; and {why}", reason(&all)),
+                        None => reason(&all),
+                    },
                 })
             })
         };
@@ -278,7 +302,7 @@ impl Ports for JarFixes {
         tests: &[&Test],
         source: &Source,
         deadline: Instant,
-    ) -> Result<Outcomes, BuildError> {
+    ) -> Result<Results, BuildError> {
         let jar = match source {
             Source::Trial(trial) => {
                 merged(&mut self.merges, &self.candidates, trial).and_then(|all| self.jar(&all))?
@@ -290,22 +314,15 @@ impl Ports for JarFixes {
                 self.sources(*fix).jar(reference.and_then(|reference| reference.before.as_deref()))?
             }
         };
-        let mut names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
-        // Many sources give one jar.
-        let open = Jar::open(jar.as_slice(), jar.len() as u64).ok();
-        let key = (tests[0].suite, open.as_ref().map(Jar::build_id));
-        let mut known = self.outcomes.remove(&key).unwrap_or_default();
-        names.retain(|name| known.get(*name).is_none_or(|outcome| *outcome == not_run(NO_TIME)));
-        if !names.is_empty() {
-            let owner = self.fixes.iter().position(|fix| fix.tests.contains(tests[0])).unwrap_or_default();
-            let reference = self.fixes[owner].reference.as_ref().ok();
-            let added = &reference.zip(open.as_ref()).map_or_default(|(own, jar)| own.lacked_by(jar));
-            let (file, release) = &self.suites[tests[0].suite];
-            let release = &tolerated(self.sources(owner).jar(Some(release)))?.unwrap_or_default();
-            known.extend(self.rebuilder.test(&jar, &Suite { file, added, release }, &names, deadline)?);
+        let mut results = Results::new();
+        for suite in tests.chunk_by(|one, other| one.suite == other.suite) {
+            let outcomes = match self.run_suite(suite, &jar, deadline) {
+                Err(error @ BuildError::Interrupted { .. }) => return Err(error),
+                outcomes => outcomes.map_err(|error| error.to_string()),
+            };
+            results.extend(suite.iter().map(|_| outcomes.clone()));
         }
-        self.outcomes.insert(key, known.clone());
-        Ok(known)
+        Ok(results)
     }
 
     fn is_misplaced(&self, fix: usize) -> bool {

@@ -82,6 +82,16 @@ impl Doubt {
 }
 
 impl Test {
+    /// The test that has this subtest, or else itself.
+    fn whole(&self) -> Self {
+        Self { name: self.name.split('/').next().unwrap_or_default().to_owned(), ..self.clone() }
+    }
+
+    /// Whether a failure on this source can confirm or refuse a port. In the running version, only that of a probe can.
+    pub(crate) fn failure_counts(&self, source: &Source) -> bool {
+        self.role == Role::Probe || *source != Source::Trial(Set::new())
+    }
+
     fn title(&self) -> String {
         clean(&format!("{}.{}", self.package.rsplit('/').next().unwrap_or_default(), self.name))
     }
@@ -263,14 +273,17 @@ impl Check<'_> {
     fn refuse_regressions(&mut self, tests: Vec<Test>) -> Result<bool, BuildError> {
         let mut failed = self.having(&Failed, tests, &Source::Trial(self.trial.clone()))?;
         failed.retain(|test| test.role != Role::Superseded);
+        // A table may fail in both versions, but for other cases.
+        failed.extend(self.failed_subtests(&failed));
         let mut broken = self.having(&Passed, failed, &Source::Trial(Set::new()))?;
-        broken.dedup_by_key(|test| test.package.clone());
+        let mut packages = BTreeSet::new();
+        broken.retain(|test| packages.insert(test.package.clone()));
         for test in &broken {
-            let (cause, mut is_upstream) = (self.cause(test)?, false);
+            let (cause, whole, mut is_upstream) = (self.cause(test)?, &test.whole(), false);
             for (fix, change) in self.ports.search().choices(self.trial) {
-                if change == cause && test.role == Role::Later && self.ports.tests(fix).contains(test) {
+                if change == cause && test.role == Role::Later && self.ports.tests(fix).contains(whole) {
                     // Without a repaired change, the other candidates are still left.
-                    let repair = self.ports.repair(fix, cause, test);
+                    let repair = self.ports.repair(fix, cause, whole);
                     tracing::debug!(fix, cause, ?repair);
                     is_upstream = is_upstream
                         || self.outcomes(std::slice::from_ref(test), &Source::Release(fix))? == [Failed];
@@ -287,10 +300,22 @@ impl Check<'_> {
         Ok(!broken.is_empty())
     }
 
+    /// The subtests of these tests that the trial fails.
+    fn failed_subtests(&self, tests: &[Test]) -> Vec<Test> {
+        let ported = Source::Trial(self.trial.clone());
+        let failed = self.judge.outcomes.iter().filter(|(key @ (part, _), outcome)| {
+            **outcome == Ok(Failed)
+                && !tests.contains(part)
+                && tests.contains(&part.whole())
+                && **key == self.key(part, &ported)
+        });
+        failed.map(|((part, _), _)| part.clone()).collect()
+    }
+
     /// The change that breaks a test by itself. Otherwise it is one that can't be tested alone, or that the test came with.
     fn cause(&mut self, test: &Test) -> Result<usize, BuildError> {
         let mut owners = self.ports.search().choices(self.trial);
-        owners.retain(|fix, _| self.ports.tests(*fix).contains(test));
+        owners.retain(|fix, _| self.ports.tests(*fix).contains(&test.whole()));
         let (mut suspects, mut untested) = (Vec::from_iter(self.trial.clone()), None);
         suspects.sort_by_key(|change| {
             (!self.ports.affects(*change, test), owners.values().all(|own| own != change))
@@ -390,21 +415,35 @@ impl Check<'_> {
 
     /// Only an interruption is an error.
     fn outcomes(&mut self, tests: &[Test], source: &Source) -> Result<Vec<TestOutcome>, BuildError> {
-        let mut pending: Vec<_> =
-            tests.iter().filter(|test| !self.judge.outcomes.contains_key(&self.key(test, source))).collect();
-        pending.sort();
-        for suite in pending.chunk_by(|one, other| one.suite == other.suite) {
-            let kind = if suite[0].role == Role::Probe { "the probes" } else { "upstream's tests" };
-            (self.on_step)(&clean(&format!("running {kind} of {}", suite[0].package)));
-            let result = match self.ports.run_tests(suite, source, Instant::now() + SUITE_TIME) {
+        let mut pending: Vec<_> = tests.iter().map(Test::whole).collect();
+        pending.retain(|test| !self.judge.outcomes.contains_key(&self.key(test, source)));
+        pending.sort_by_cached_key(|test| (test.package.clone(), test.role == Role::Probe, test.clone()));
+        pending.dedup();
+        let is_probe = |test: &Test| test.role == Role::Probe;
+        for own in
+            pending.chunk_by(|one, other| one.package == other.package && is_probe(one) == is_probe(other))
+        {
+            let kind = if is_probe(&own[0]) { "the probes" } else { "upstream's tests" };
+            (self.on_step)(&clean(&format!("running {kind} of {}", own[0].package)));
+            let suites = own.chunk_by(|one, other| one.suite == other.suite);
+            let deadline = suites.fold(Instant::now(), |time, _| time + SUITE_TIME);
+            let results = match self.ports.run_tests(&Vec::from_iter(own), source, deadline) {
                 Err(error @ BuildError::Interrupted { .. }) => return Err(error),
-                result => result.map_err(|error| error.to_string()),
+                results => results.unwrap_or_else(|error| vec![Err(error.to_string()); own.len()]),
             };
-            tracing::debug!(source = ?self.key(suite[0], source).1, ?result);
-            for test in suite {
-                let own =
+            for (test, result) in own.iter().zip(results) {
+                let whole =
                     result.clone().map(|mut all| all.remove(&test.name).unwrap_or_else(|| not_run(NO_TIME)));
-                self.judge.outcomes.insert(self.key(test, source), own);
+                tracing::debug!(source = ?self.key(test, source).1, test.suite, test.name, ?whole);
+                let parts = result
+                    .into_iter()
+                    .flatten()
+                    .map(|(name, outcome)| (Test { name, ..test.clone() }, Ok(outcome)));
+                for (part, outcome) in
+                    parts.filter(|(part, _)| part.whole() == *test).chain([(test.clone(), whole)])
+                {
+                    self.judge.outcomes.insert(self.key(&part, source), outcome);
+                }
             }
         }
         Ok(tests.iter().map(|test| self.known(test, source)).collect())

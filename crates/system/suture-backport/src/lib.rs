@@ -32,7 +32,7 @@ pub use self::jars::JarFixes;
 pub use self::judge::Judge;
 use self::judge::{Doubt, Source, Test};
 pub use self::packages::PackageCommits;
-use suture_builder::test_run::Outcomes;
+use suture_builder::test_run::Results;
 use suture_builder::{BuildError, ModuleFix, Pair};
 
 /// The refusals of a fix's candidates as one text, with the first for each obstacle.
@@ -140,13 +140,13 @@ pub trait Ports {
     ) -> Result<bool, BuildError> {
         Ok(true)
     }
-    /// Runs tests of one suite. No test starts after the deadline. Fails if the source itself doesn't compile.
+    /// Runs tests of one package or class, sorted by their suites. No test starts after the deadline.
     fn run_tests(
         &mut self,
         tests: &[&Test],
         source: &Source,
         deadline: Instant,
-    ) -> Result<Outcomes, BuildError>;
+    ) -> Result<Results, BuildError>;
     /// Whether a source of a fix was missing for a reason that may pass, such as a failed download.
     fn lacks_source(&self, fix: usize) -> bool;
     /// Whether a linked commit shows that the release which the advisory names lacks the fix, or the part of it in a sibling jar.

@@ -2,17 +2,18 @@
 //!
 //! A test runs other people's code, so it never sees the build cache or the copy, from which later builds are made.
 
+mod runner;
+
 use std::fs;
 use std::io;
 use std::path::Path;
 use std::time::Instant;
 
-use suture_proposal::upstream::TestOutcome;
-
+use self::runner::{PROGRAM, Runner};
 use crate::go::files::test_files;
+use crate::go::modules::STANDARD;
 use crate::go::suite::Package;
-use crate::sandbox::{Mount, Sandbox, files};
-use crate::test_run::{self, Outcomes, not_run};
+use crate::test_run::{self, NO_TIME, Results, not_run};
 use crate::wrappers::quoted;
 use crate::{BuildError, Builds, Recipe, patch};
 
@@ -20,7 +21,12 @@ use crate::{BuildError, Builds, Recipe, patch};
 const ATTEMPTS_MAX: usize = 8;
 /// The tests may require more modules, which must not get into the `go.mod` of the program.
 const REQUIREMENTS: [(&str, &str); 2] = [("go.mod", "suture-test.mod"), ("go.sum", "suture-test.sum")];
-const PROGRAM: &str = "package.test";
+
+/// The shell commands that download the modules of some tests, and that compile them.
+struct Commands {
+    download: String,
+    compile: String,
+}
 
 fn failed() -> impl FnOnce(io::Error) -> BuildError {
     BuildError::doing("running the tests")
@@ -33,13 +39,15 @@ impl Builds {
         fix: &[u8],
         mut package: Package,
         deadline: Instant,
-    ) -> Result<Outcomes, BuildError> {
-        self.undo()?;
+    ) -> Result<Results, BuildError> {
         let (tree, temporary) = (self.scratch.tree(), self.scratch.path("patch"));
         let named = format!("+++ b/{}\n", package.place.join(PROGRAM).display());
+        if self.applied != [fix] {
+            self.undo()?;
+        }
         self.watch.staged(&mut |_| (), |_| {
             self.modules.add(&self.watch, &tree, &[named.as_bytes(), fix].concat())?;
-            if !fix.is_empty() {
+            if !fix.is_empty() && self.applied.is_empty() {
                 patch::apply_and_keep(&self.watch, &tree, &temporary, fix)?;
                 self.applied.push(fix.to_vec());
             }
@@ -51,7 +59,7 @@ impl Builds {
         }
         let aside = tempfile::tempdir_in(self.scratch.path("")).map_err(failed())?;
         let result = move_tests(&directory, aside.path()).map_err(failed()).and_then(|()| {
-            let result = self.compile_tests(&mut package, &directory, deadline);
+            let result = self.test_programs(&mut package, &directory, deadline);
             remove_tests(&directory).map_err(failed()).and(result)
         });
         // Go records whether a tree has been modified.
@@ -59,24 +67,61 @@ impl Builds {
             let _ = fs::remove_file(tree.join(copy));
         }
         move_tests(aside.path(), &directory).map_err(failed())?;
-        self.watch.staged(&mut |_| (), |_| {
-            let mut outcomes = result?;
-            self.run_tests(&package, &mut outcomes, deadline).map(|()| outcomes).map_err(failed())
-        })
+        self.watch.staged(&mut |_| (), |_| result)
     }
 
-    /// Returns the outcomes of the tests that don't compile.
-    fn compile_tests(
+    /// Tests share a program until that turns out to harm some of them.
+    fn test_programs(
         &mut self,
         package: &mut Package,
         directory: &Path,
         deadline: Instant,
-    ) -> Result<Outcomes, BuildError> {
-        let Self { scratch, watch, old, modules, isolated: Some(isolated), .. } = self else {
-            return Err(failed()(io::Error::other("the build has no sandbox")));
+    ) -> Result<Results, BuildError> {
+        let (commands, count) = (self.test_commands(package)?, package.tests.len());
+        let only = |package: &Package, test: usize, why: &str| {
+            Ok([(package.tests[test].1.clone(), not_run(why))].into())
         };
-        let (recipe, tree, mut flags) =
-            (Recipe::of(crate::go::rebuilt(old))?, scratch.tree(), String::from("-buildvcs=false"));
+        let mut results: Results = (0..count).map(|test| only(package, test, NO_TIME)).collect();
+        let mut groups = vec![(Vec::from_iter(0..count), 1)];
+        while let Some((mut tests, attempt)) = groups.pop().filter(|_| Instant::now() < deadline) {
+            let (program, dropped) = package.program(&tests);
+            tests.retain(|test| !dropped.contains_key(test));
+            for (test, why) in dropped {
+                results[test] = only(package, test, &format!("it doesn't compile: {why}"));
+            }
+            if tests.is_empty() {
+                continue;
+            }
+            let parts = match self.compile(&commands, (directory, &program.files(package)), deadline)? {
+                Ok(()) => {
+                    let runner = Runner::take(&self.watch, &self.scratch, package).map_err(failed())?;
+                    runner.run(&program, &mut results, deadline).map_err(failed())?
+                }
+                Err(output) if attempt < ATTEMPTS_MAX && package.blame(&program, &output) => {
+                    groups.push((tests, attempt + 1));
+                    continue;
+                }
+                Err(output) => {
+                    let first = output.lines().find(|line| !line.starts_with('#')).unwrap_or_default();
+                    for test in program.tests() {
+                        results[test] = Err(format!("their package doesn't compile: {first}"));
+                    }
+                    Some(program.split(package, true)).filter(|parts| parts.len() > 1).unwrap_or_default()
+                }
+            };
+            tracing::debug!(package.import, attempt, tests = ?program.tests(), ?parts);
+            tests.retain(|test| !program.tests().contains(test));
+            groups.extend(parts.into_iter().chain([tests]).map(|tests| (tests, 1)));
+        }
+        Ok(results)
+    }
+
+    fn test_commands(&self, package: &Package) -> Result<Commands, BuildError> {
+        let (recipe, tree, mut flags) = (
+            Recipe::of(crate::go::rebuilt(&self.old))?,
+            self.scratch.tree(),
+            String::from("-buildvcs=false"),
+        );
         if !["vendor", "go.work"].iter().any(|name| tree.join(name).exists()) {
             for (file, copy) in REQUIREMENTS.into_iter().filter(|(file, _)| tree.join(file).exists()) {
                 fs::copy(tree.join(file), tree.join(copy)).map_err(failed())?;
@@ -90,72 +135,35 @@ impl Builds {
         let (arguments, variables) =
             (format!("{flags} -tags={} {import}", quoted(tags.as_ref())), recipe.variables()?.join(" "));
         let work = if tree.join("go.work").exists() { "" } else { "GOWORK=off" };
+        let is_standard = package.place.to_string_lossy().starts_with(&format!("{STANDARD}@"));
         let download = format!("{work} {variables} go list -e -deps -test {arguments}");
-        let script = format!(
-            "cd {} && {variables} go test -c -toolexec= -work=false -vet=off -gcflags='-e -dwarf=false' -ldflags='-s -w' {trim} -o {} {arguments}",
-            quoted(&scratch.build_path()),
-            quoted(&scratch.temporary().join(PROGRAM))
-        );
-        let uncompiled = |why: &str| not_run(&format!("it doesn't compile: {why}"));
-        let mut last = String::new();
-        for _ in 0..ATTEMPTS_MAX {
-            let extract = package.suite.extract(&package.tests);
-            let dropped = extract.dropped.iter().map(|(name, why)| (name.clone(), uncompiled(why))).collect();
-            if extract.files.is_empty() {
-                return Ok(dropped);
-            }
-            remove_tests(directory).map_err(failed())?;
-            extract
-                .files
-                .iter()
-                .try_for_each(|(name, text)| fs::write(directory.join(name), text))
-                .map_err(failed())?;
-            isolated.prepare_for(&download, watch, scratch, modules.mounts())?;
-            let Some(sandbox) = scratch.sandbox() else { break };
-            let Err(output) = test_run::compile(watch, (sandbox, &script), deadline).map_err(failed())?
-            else {
-                return Ok(dropped);
-            };
-            output.lines().find(|line| !line.starts_with('#')).unwrap_or_default().clone_into(&mut last);
-            if !package.suite.blame(&output) {
-                break;
-            }
-        }
-        Err(failed()(io::Error::other(format!("their package doesn't compile: {last}"))))
+        Ok(Commands {
+            download: if is_standard { ":".to_owned() } else { download },
+            compile: format!(
+                "cd {} && {variables} go test -c -toolexec= -work=false -vet=off -gcflags='-e -dwarf=false' -ldflags='-s -w' {trim} -o {} {arguments}",
+                quoted(&self.scratch.build_path()),
+                quoted(&self.scratch.temporary().join(PROGRAM))
+            ),
+        })
     }
 
-    /// Adds the outcomes of the tests that have none.
-    fn run_tests(&self, package: &Package, outcomes: &mut Outcomes, deadline: Instant) -> io::Result<()> {
-        let pending: Vec<_> = package.tests.iter().filter(|name| !outcomes.contains_key(*name)).collect();
-        if pending.is_empty() {
-            return Ok(());
+    /// Compiles the package in a directory with these test files. The inner error is the compiler's output.
+    fn compile(
+        &mut self,
+        commands: &Commands,
+        (directory, files): (&Path, &[(String, String)]),
+        deadline: Instant,
+    ) -> Result<Result<(), String>, BuildError> {
+        let Self { scratch, watch, modules, isolated, .. } = self;
+        remove_tests(directory).map_err(failed())?;
+        files.iter().try_for_each(|(name, text)| fs::write(directory.join(name), text)).map_err(failed())?;
+        if let Some(isolated) = isolated {
+            isolated.prepare_for(&commands.download, watch, scratch, modules.mounts())?;
         }
-        let (work, mut sandbox) = (tempfile::tempdir_in(self.scratch.path(""))?, Sandbox::of_host());
-        fs::write(work.path().join(PROGRAM), files::read(&self.scratch.temporary(), PROGRAM.as_ref())?)?;
-        fs::remove_file(self.scratch.temporary().join(PROGRAM))?;
-        fs::set_permissions(work.path().join(PROGRAM), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
-        test_run::provide(&mut sandbox, work.path())?;
-        let (tree, directory) = &package.data;
-        sandbox.mount("/tmp/release", Mount::ReadOnly(tree.clone()));
-        let directory = quoted(&Path::new("/tmp/release").join(directory));
-        for &name in &pending {
-            let script = format!(
-                "cd {directory}; /tmp/work/{PROGRAM} -test.v -test.run {}",
-                quoted(format!("^{name}$").as_ref())
-            );
-            let has_run = |said: &str| said.contains(&format!("--- PASS: {name} "));
-            let (outcome, said) = test_run::outcome(&self.watch, (&sandbox, &script), deadline, &has_run)?;
-            let has_begun = said.contains("=== RUN") || said.len() as u64 >= test_run::OUTPUT_BYTES_MAX;
-            if outcome == TestOutcome::Failed && !has_begun {
-                // The package's startup code has failed, which may take long, and would do so for each test.
-                for name in pending {
-                    outcomes.entry(name.clone()).or_insert(TestOutcome::Failed);
-                }
-                break;
-            }
-            outcomes.insert(name.clone(), outcome);
-        }
-        Ok(())
+        let sandbox = scratch.sandbox().ok_or_else(|| io::Error::other("the build has no sandbox"));
+        sandbox
+            .and_then(|sandbox| test_run::compile(watch, (sandbox, &commands.compile), deadline))
+            .map_err(failed())
     }
 }
 

@@ -17,8 +17,10 @@ pub(crate) const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 /// The reason for a test after the deadline.
 pub const NO_TIME: &str = "the time for tests was used up";
 
-/// The outcomes of the tests of one suite, by their names.
+/// The outcomes of tests by their names. That of a subtest is `TEST/NAME`.
 pub type Outcomes = BTreeMap<String, TestOutcome>;
+/// For each of some tests, its outcome and those of its subtests. An error says why it couldn't be built on that source.
+pub type Results = Vec<Result<Outcomes, String>>;
 
 /// The outcome of a test without a result.
 pub fn not_run(why: &str) -> TestOutcome {
@@ -35,29 +37,39 @@ pub(crate) fn provide(sandbox: &mut Sandbox, work: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Runs one test, and returns its outcome and its output. `has_run` tells from the output of a success that the test was not skipped.
+/// Runs one test, and a second time if it fails and `repeats`. Returns its outcome, and the output of each attempt.
+/// `has_run` tells from the output of a success that the test was not skipped.
 pub(crate) fn outcome(
     watch: &Watch,
-    (sandbox, script): (&Sandbox, &str),
-    deadline: Instant,
+    test: (&Sandbox, &str),
+    (deadline, repeats): (Instant, bool),
     has_run: &dyn Fn(&str) -> bool,
-) -> io::Result<(TestOutcome, String)> {
+) -> io::Result<(TestOutcome, Vec<String>)> {
     if Instant::now() >= deadline {
-        return Ok((not_run(NO_TIME), String::new()));
+        return Ok((not_run(NO_TIME), Vec::new()));
     }
+    let (has_passed, said) = attempt(watch, test, TEST_TIME)?;
+    if has_passed == Some(true) {
+        return Ok((
+            if has_run(&said) { TestOutcome::Passed } else { not_run("it was skipped") },
+            vec![said],
+        ));
+    }
+    tracing::debug!(script = test.1, said = format!("{said:.2000}"));
+    let (passes_now, again) = repeats.then(|| attempt(watch, test, TEST_TIME)).transpose()?.unzip();
+    let outcome =
+        if passes_now == Some(Some(true)) { not_run("it fails only at times") } else { TestOutcome::Failed };
+    Ok((outcome, [said].into_iter().chain(again).collect()))
+}
+
+/// Whether a script with tests has succeeded, unless it was stopped at the limit, and the end of its output.
+pub(crate) fn attempt(
+    watch: &Watch,
+    (sandbox, script): (&Sandbox, &str),
+    limit: Duration,
+) -> io::Result<(Option<bool>, String)> {
     // The limit, in blocks of 512 bytes, keeps a loop that prints from filling the disk.
-    let attempt = || output(watch, sandbox, &format!("ulimit -f 524288\n{script}"), TEST_TIME);
-    let (has_passed, said) = attempt()?;
-    let outcome = match has_passed {
-        Some(true) if has_run(&said) => TestOutcome::Passed,
-        Some(true) => not_run("it was skipped"),
-        _ if attempt()?.0 == Some(true) => not_run("it fails only at times"),
-        _ => {
-            tracing::debug!(script, said = format!("{said:.2000}"));
-            TestOutcome::Failed
-        }
-    };
-    Ok((outcome, said))
+    output(watch, sandbox, &format!("ulimit -f 524288\n{script}"), limit)
 }
 
 /// Runs a compiler of tests. The inner error is its output.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use semver::Version;
 use suture_advisory::incoming::{FixLocation, Probe};
@@ -14,12 +15,12 @@ use super::reach::{is_called_back, is_startup};
 use super::reference::Reference;
 use super::source::is_foreign;
 use super::trees::{Edited, ModulePath, Trees, Versions, import};
-use crate::judge::{Role, Test};
+use crate::judge::{Role, Source, Test};
 use suture_builder::BuildError;
 use suture_builder::changes::{TestFile, differing, read};
-use suture_builder::go::files::{go_files, test_files};
+use suture_builder::go::files::{is_go, test_files};
 use suture_builder::go::modules::STANDARD;
-use suture_builder::go::suite::{Package, Suite, changed_tests};
+use suture_builder::go::suite::{File, Package, Suite, changed_tests};
 use suture_builder::go::versions::Target;
 
 /// How many calls may lie between a test and the fix that it is taken to be about.
@@ -39,6 +40,8 @@ pub(super) struct Suites {
     all: Vec<Origin>,
     /// The changed test files of a package between two trees.
     changed: BTreeMap<([PathBuf; 2], PathBuf), Vec<Changed>>,
+    /// Each test file by the digest of its name and text. Most are the same in all releases.
+    files: BTreeMap<u64, Rc<File>>,
 }
 
 /// The declarations of a test file, and the tests that its change adds or alters, each after whether it is old.
@@ -216,36 +219,60 @@ impl Suites {
         }))
     }
 
-    /// The package of these tests, which are of one suite. They will run on a `port`.
+    /// The package of these tests. They will run on a source, which has these edits.
     pub(super) fn package(
-        &self,
+        &mut self,
         trees: &mut Trees<'_>,
         tests: &[&Test],
-        port: &Edited,
+        (source, port): (&Source, &Edited),
     ) -> Result<Package, BuildError> {
-        let Origin { owner: owner @ (module, directory), tree, added } = &self.all[tests[0].suite];
+        let mut suites = BTreeMap::new();
+        for own in tests.chunk_by(|one, other| one.suite == other.suite) {
+            suites.insert(own[0].suite, self.suite(trees, own[0], port)?);
+        }
+        let (module, directory) = self.owner(tests[0]);
+        // A program imports a fork under the name of the module that it replaces.
+        let mut versions = trees.recipe.info.module_versions().into_iter();
+        let replaced = versions.find(|(_, used)| used.is_some_and(|used| used.path == module));
+        Ok(Package {
+            import: import(replaced.map_or(module.as_str(), |(required, _)| required.path), directory),
+            place: trees.recipe.place(module, trees.source)?.1.join(directory).components().collect(),
+            suites,
+            tests: tests.iter().map(|test| (test.suite, test.name.clone())).collect(),
+            repeats: tests.iter().any(|test| test.failure_counts(source)),
+        })
+    }
+
+    fn suite(&mut self, trees: &mut Trees<'_>, member: &Test, port: &Edited) -> Result<Suite, BuildError> {
+        let Origin { owner: owner @ (module, directory), tree, added } = &self.all[member.suite];
         let ported = trees.edited(owner, port)?;
-        let (running, mut suite) = (trees.tree(module, &Versions::new())?, Suite::default());
+        let running = trees.tree(module, &Versions::new())?;
         let target = Target::new(&trees.recipe, module, trees.source, [&running, &running, tree])?;
+        let mut suite = Suite::new(tree, directory);
         let mut add = |layer, path: &Path, old: Option<&str>, text: &str| {
             let ported = if module == STANDARD { None } else { target.ported(path, text.as_bytes()) };
-            suite.add(
-                layer,
-                &path.file_name().unwrap_or_default().to_string_lossy(),
-                old,
-                ported.as_deref().unwrap_or(text),
-            );
+            let (name, text) =
+                (path.file_name().unwrap_or_default().to_string_lossy(), ported.as_deref().unwrap_or(text));
+            let file = self.files.entry(code::digest((&name, old, text)));
+            suite.add(layer, Rc::clone(file.or_insert_with(|| Rc::new(File::new(&name, old, text)))));
         };
-        for (layer, tree) in [&running, tree].into_iter().enumerate().filter(|_| tests[0].role != Role::Probe)
-        {
+        for (layer, tree) in [&running, tree].into_iter().enumerate().filter(|_| member.role != Role::Probe) {
             for path in listed(tree, directory) {
                 add(layer, &path, None, &String::from_utf8_lossy(&read(tree, &path).unwrap_or_default()));
             }
         }
         // Another line of Go has too many of them, and few compile.
         let words = ported.items.values().flatten().flat_map(|item| item.words()).collect();
-        for path in go_files(&tree.join(directory)).filter(|path| module != STANDARD && !is_foreign(path)) {
-            if let Some(text) = later_api(&fs::read_to_string(&path).unwrap_or_default(), &ported, &words) {
+        let later = if module == STANDARD {
+            BTreeMap::new()
+        } else {
+            trees.code_in(&tree.join(directory))?.files.clone()
+        };
+        for (path, _) in
+            later.iter().filter(|(_, items)| items.iter().any(|item| ported.get(&item.key).is_empty()))
+        {
+            let text = fs::read_to_string(tree.join(directory).join(path)).unwrap_or_default();
+            if let Some(text) = later_api(&text, &ported, &words).filter(|_| is_go(path)) {
                 let name = format!("api-{}_test.go", path.file_stem().unwrap_or_default().to_string_lossy());
                 add(0, &directory.join(name), None, &text);
             }
@@ -254,16 +281,7 @@ impl Suites {
             let [old, new] = file.texts();
             add(layer, &file.path, Some(&old), &new);
         }
-        // A program imports a fork under the name of the module that it replaces.
-        let mut versions = trees.recipe.info.module_versions().into_iter();
-        let replaced = versions.find(|(_, used)| used.is_some_and(|used| used.path == module));
-        Ok(Package {
-            import: import(replaced.map_or(module.as_str(), |(required, _)| required.path), directory),
-            place: target.place().join(directory).components().collect(),
-            data: (tree.clone(), directory.clone()),
-            suite,
-            tests: tests.iter().map(|test| test.name.clone()).collect(),
-        })
+        Ok(suite)
     }
 }
 

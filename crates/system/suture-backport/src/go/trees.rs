@@ -172,16 +172,20 @@ impl<'a> Trees<'a> {
         versions: &Versions,
     ) -> Result<Rc<Package>, BuildError> {
         let directory = self.tree(module, versions)?.join(inner);
-        if !self.packages.contains_key(&directory) {
+        self.code_in(&directory)
+    }
+
+    pub(super) fn code_in(&mut self, directory: &Path) -> Result<Rc<Package>, BuildError> {
+        if !self.packages.contains_key(directory) {
             let mut files = BTreeMap::new();
-            for file in built_from(&directory, false).into_iter().filter(|file| is_built(file)) {
+            for file in built_from(directory, false).into_iter().filter(|file| is_built(file)) {
                 let content =
                     fs::read(directory.join(&file)).map_err(BuildError::doing("reading a release"))?;
                 files.insert(file.clone(), self.parse(&file, &content));
             }
-            self.packages.insert(directory.clone(), Rc::new(Package::new(files)));
+            self.packages.insert(directory.to_owned(), Rc::new(Package::new(files)));
         }
-        Ok(Rc::clone(&self.packages[&directory]))
+        Ok(Rc::clone(&self.packages[directory]))
     }
 
     /// The same for the running version with a port.

@@ -162,8 +162,11 @@ pub(super) fn run(
             );
             let has_run =
                 |said: &str| said.contains(" tests successful") && !said.contains(" 0 tests successful");
-            let (outcome, said) = test_run::outcome(watch, (&sandbox, &script), deadline, &has_run)?;
-            let unlinked = link_error(&said).filter(|_| is_foreign && outcome == TestOutcome::Failed);
+            let (outcome, said) = test_run::outcome(watch, (&sandbox, &script), (deadline, true), &has_run)?;
+            let unlinked = said
+                .first()
+                .and_then(|said| link_error(said))
+                .filter(|_| is_foreign && outcome == TestOutcome::Failed);
             let why = unlinked.map(|error| format!("it needs code that this version lacks: {error}"));
             Ok(((*name).to_owned(), why.map_or(outcome, |why| not_run(&why))))
         };
