@@ -31,6 +31,8 @@ tests text 'Answer.text().equals("new")' width 'Answer.width() == 3'
 code new 3 | commit src/main/java/Answer.java
 git -C upstream tag answer-1.0.2
 code new 3 | maven_release 1.0.2
+# Its classes are enough.
+rm repository/answer-1.0.2-sources.jar
 sed -i '2i sed -i "s/\\[1.0.1,[^<]*/1.0.2/" pom.xml' bin/mvn
 mkdir lib
 cp server-1.0.0.jar answer-1.0.0.jar lib

@@ -27,6 +27,8 @@ pub struct Sources {
     directory: WorkDirectory,
     /// The version that each version or range has led to, or what Maven has said.
     resolved: BTreeMap<String, Result<String, String>>,
+    /// The same for the ranges to the end of a line, whose releases are needed without their sources.
+    newest: BTreeMap<String, Result<String, String>>,
     /// Its POM with all that it inherits. It is empty if Maven can't tell.
     pom: OnceCell<String>,
     /// Other artifacts of its project. Its jars and trees have their classes and Java files too.
@@ -61,6 +63,7 @@ impl Sources {
             running,
             directory: WorkDirectory::new(tempfile::tempdir().map_err(failed())?),
             resolved: BTreeMap::new(),
+            newest: BTreeMap::new(),
             pom: OnceCell::new(),
             siblings: Vec::new(),
             joined: BTreeSet::new(),
@@ -90,7 +93,7 @@ impl Sources {
     /// Fetches in one run of Maven what a comparison with the releases of these fixes needs. Each part that fails is tried again later.
     pub fn prefetch(&mut self, fixes: &[FixLocation]) -> Result<(), BuildError> {
         let mut wanted = BTreeSet::from([self.running.version().to_owned()]);
-        let mut with_libraries = wanted.clone();
+        let (mut with_libraries, mut lines) = (wanted.clone(), BTreeSet::new());
         for fix in fixes {
             let release = fix.release.as_ref().unwrap_or(&fix.version);
             if self.running.in_version(release).is_ok() {
@@ -98,7 +101,8 @@ impl Sources {
                 with_libraries.extend(
                     pair.clone().into_iter().filter(|_| fix.recipe.is_none() && fix.release.is_some()),
                 );
-                wanted.extend(pair.into_iter().chain([since(release)]));
+                wanted.extend(pair);
+                lines.insert(since(release));
             }
         }
         let kind = self.running.1.as_deref();
@@ -106,6 +110,7 @@ impl Sources {
             .iter()
             .map(|own| [kind, Some(SOURCES)].map(|kind| self.artifact_of(own, kind).element(false)).concat());
         let lists = alone
+            .chain(lines.iter().map(|own| self.artifact_of(own, kind).element(false)))
             .chain(with_libraries.iter().map(|own| self.artifact_of(own, kind).element(true)))
             .collect::<Vec<_>>();
         let place = tempfile::tempdir_in(self.directory.path()).map_err(failed())?;
@@ -117,6 +122,9 @@ impl Sources {
                 let _ = fs::rename(directory.join(&jar), self.directory.path().join(jar));
                 self.resolved.extend([wanted, &version].map(|key| (key.clone(), Ok(version.clone()))));
             }
+        }
+        for (line, directory) in lines.into_iter().zip(&mut directories) {
+            self.newest.extend(self.keep_jar(&directory).map(|version| (line, Ok(version))));
         }
         for (wanted, directory) in with_libraries.iter().zip(directories) {
             if let Some(Ok(version)) = self.resolved.get(wanted) {
@@ -192,7 +200,31 @@ impl Sources {
 
     /// The last release of the same line.
     pub fn newest(&mut self, release: &str) -> Result<String, BuildError> {
-        self.unpack(&since(self.running.in_version(release)?.version()))
+        let line = since(self.running.in_version(release)?.version());
+        if !self.newest.contains_key(&line) {
+            let into = tempfile::tempdir_in(self.directory.path()).map_err(failed())?;
+            let wanted = self.artifact_of(&line, self.running.1.as_deref()).element(false);
+            let found = copy_dependencies(&wanted, into.path())?
+                .and_then(|()| self.keep_jar(into.path()).ok_or_else(|| "it has no jar".to_owned()));
+            self.newest.insert(line.clone(), found);
+        }
+        Ok(self.newest[&line].clone().map_err(|said| self.running.missing(&line, said))?)
+    }
+
+    /// Takes the jar in a directory for [`Self::jar`], and returns its version.
+    fn keep_jar(&self, directory: &Path) -> Option<String> {
+        let end = self.running.1.as_ref().map_or_default(|kind| format!("-{kind}")) + ".jar";
+        let version = self.version_in(directory, &end)?;
+        let jar = self.running.in_version(&version).ok()?.file();
+        fs::rename(directory.join(&jar), self.directory.path().join(jar)).ok().map(|()| version)
+    }
+
+    /// The version of the artifact's file with this end.
+    fn version_in(&self, directory: &Path, end: &str) -> Option<String> {
+        let start = format!("{}-", self.artifact());
+        let version =
+            |file: &PathBuf| Some(file.to_str()?.strip_prefix(&start)?.strip_suffix(end)?.to_owned());
+        files(directory).iter().filter_map(version).find(|found| is_inner_path(found))
     }
 
     /// The published jar of a release, or of the running version.
@@ -234,16 +266,7 @@ impl Sources {
     /// Unpacks the sources jar in a directory, and returns its version.
     fn store(&self, directory: &Path) -> Result<Result<String, String>, BuildError> {
         let artifact = &self.running.0[1];
-        let version = |file: &PathBuf| {
-            Some(
-                file.to_str()?
-                    .strip_prefix(&format!("{artifact}-"))?
-                    .strip_suffix("-sources.jar")?
-                    .to_owned(),
-            )
-        };
-        let Some(version) = files(directory).iter().filter_map(version).find(|found| is_inner_path(found))
-        else {
+        let Some(version) = self.version_in(directory, "-sources.jar") else {
             return Ok(Err("it has no sources jar".to_owned()));
         };
         if matches!(self.resolved.get(&version), Some(Ok(_))) {
