@@ -158,9 +158,15 @@ impl Reference {
         // A test can't stand in for a change that the release makes around the commits' own methods.
         let own = picked.map_or_default(|picked| &self.edited(picked) & &self.changed);
         let missed = &self.fixed.around(&own) & &(&untouched & &lacking);
-        tracing::debug!(release = self.release, missed = ?self.fixed.shown(&missed));
         let is_testable = !own.is_empty() && missed.is_empty();
-        Doubt::about(&self.release, &self.fixed.shown(&lacking), is_testable)
+        // A reason names only the first few, so those nearest to the fix come first.
+        let of_release = &(&lacking & &self.changed) - &missed;
+        let earlier = &lacking - &self.changed;
+        Doubt::about(
+            &self.release,
+            &[missed, of_release, earlier].map(|ids| self.fixed.shown(&ids)).concat(),
+            is_testable,
+        )
     }
 
     /// The newest release of the line, and its further changes to the patched methods and their callees.
