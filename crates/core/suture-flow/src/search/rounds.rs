@@ -157,7 +157,8 @@ impl<'d, P: Program<'d>> Search<'_, P> {
     fn carries(&self, function: Id, origin: usize, used @ (at, place): Use) -> bool {
         let (body, rounds) = (self.program.body(function), self.program.rounds((function, at)));
         let needs = |earlier: usize, later: usize| {
-            earlier == 0 || !body.after(0, |_, to| to != earlier).contains(&later)
+            earlier == 0
+                || !reached(&body.next, vec![0], |(from, side)| body.next[from][side] != earlier)[later]
         };
         let firsts = body.origins(at, place);
         // A use that only the origin leads to belongs to the same request, unless the value has gone round the loop.
@@ -168,12 +169,12 @@ impl<'d, P: Program<'d>> Search<'_, P> {
                 let next = edges[origin].iter().copied().filter(|to| Some(*to) != first).collect();
                 reached(edges, next, |(from, side)| Some(edges[from][side]) != first)
             });
-            let round: BTreeSet<_> = (0..after.len()).filter(|at| after[*at] && before[*at]).collect();
+            let is_in_round = |at: &usize| after[*at] && before[*at];
+            let serves = || self.program.serves(function, &(0..after.len()).filter(is_in_round).collect());
             // Another branch of the same round doesn't lie on every path to the origin.
-            round.contains(&origin)
-                && round.contains(&at)
+            [origin, at].iter().all(is_in_round)
                 && first.is_none_or(|first| needs(first, origin))
-                && (!self.program.serving(function).contains(&at) || self.program.serves(function, &round))
+                && (!self.program.serving(function).contains(&at) || serves())
         };
         (!needs(origin, at) || *is_earlier)
             && firsts.iter().any(is_older)
@@ -194,13 +195,13 @@ impl<'d, P: Program<'d>> Search<'_, P> {
 /// Whether a use can get a value that `origin` made before it last ran.
 fn outlives_next_run(body: &Body<'_>, origin: usize, used: Use) -> bool {
     let is_own = |at, place| body.makers(at, place).any(|own| own == origin);
-    let copied = body.all(Action::Copy).flat_map(|at| &body.steps[at].writes);
+    let mut sources: BTreeSet<_> = body.all(Action::Copy).flat_map(|at| &body.steps[at].reads).collect();
+    sources.retain(|place| body.steps[origin].overwrites(**place));
+    let mut copies = sources.into_iter().flat_map(|place| body.places((Some(origin), *place)));
+    let is_used = |place| body.possible_uses((Some(origin), place)).contains(&used);
     is_own(used.0, used.1)
-        && copied.collect::<BTreeSet<_>>().into_iter().any(|&place| {
-            !body.steps[origin].overwrites(place)
-                && is_own(origin, place)
-                && body.possible_uses((Some(origin), place)).contains(&used)
-        })
+        && copies
+            .any(|place| !body.steps[origin].overwrites(place) && is_own(origin, place) && is_used(place))
 }
 
 /// Whether a loop that has once run `origin` always runs it before a step, because a fixed mode decides that.

@@ -38,19 +38,21 @@ pub(super) fn compare(edits: &Edits<'_, '_>) -> Vec<Refusal> {
             let access = |at| Access::of(&edits.sides[side], maker.ids[side], at);
             stores.filter_map(|output| Some((output, access(output.at)?))).collect::<Vec<_>>()
         });
+        let relies_on = |edit: &Edit<'_>, access| {
+            let [(loads, tests), (new_loads, new_tests)] =
+                [0, 1].map(|side| uses(&edits.sides[side], edit.ids[side], access));
+            new_loads > 0 && new_tests < tests || new_loads > loads && new_tests == tests
+        };
+        let others = || edits.all.iter().filter(|edit| edit.ids != maker.ids);
+        // The search for keepers costs most, so it comes last.
         added.retain(|(output, access)| {
             access.field.is_none_or(may_be_live)
                 && !new.body(maker.ids[1]).appends(output.at)
                 && !known.iter().any(|(_, other)| access.may_be(*other))
+                && others().any(|edit| relies_on(edit, *access))
                 && !new.keepers(maker.ids[1], &[(*output, Change::Computed)]).is_empty()
         });
-        let user = edits.all.iter().filter(|edit| edit.ids != maker.ids).find(|edit| {
-            added.iter().any(|(_, access)| {
-                let [(loads, tests), (new_loads, new_tests)] =
-                    [0, 1].map(|side| uses(&edits.sides[side], edit.ids[side], *access));
-                new_loads > 0 && new_tests < tests || new_loads > loads && new_tests == tests
-            })
-        })?;
+        let user = others().find(|edit| added.iter().any(|(_, access)| relies_on(edit, *access)))?;
         let message = format!(
             "it now sets a field that is nil in live objects, and the new {} uses that without a test",
             old.name(user.ids[0])
