@@ -45,6 +45,8 @@ pub struct Series {
     pub(crate) named: BTreeSet<String>,
     /// Why the update is more than these patches.
     pub(crate) unsplit: Option<String>,
+    /// Then its new patches stand for the commits of their CVEs.
+    own_commits: BTreeMap<String, Vec<Commit>>,
     /// Why the commits of these CVEs have given no patch.
     unlocated: BTreeMap<String, String>,
     /// For another version of a package: how the sources differ, and the new entries of its changelog.
@@ -86,6 +88,12 @@ impl Patch {
             .take_while(|line| !["diff ", "--- ", "Index: "].iter().any(|begin| line.starts_with(begin)));
         let cves = description.chain([name.as_str()]).flat_map(cves).collect();
         Ok(Self { name, cves, text, files: BTreeSet::new() })
+    }
+
+    /// The CVEs in the items of a changelog that name it.
+    fn cves_in(&self, news: &str) -> BTreeSet<String> {
+        let is_meant = |item: &&str| item.contains(&self.name) || self.is_titled(item);
+        news.split("\n  * ").filter(is_meant).flat_map(cves).collect()
     }
 
     /// Whether an item of a changelog is its subject, followed by nothing but CVEs. A longer one may describe further patches.
@@ -208,6 +216,7 @@ impl Series {
             patches,
             named: BTreeSet::new(),
             unsplit: None,
+            own_commits: BTreeMap::new(),
             unlocated: BTreeMap::new(),
             difference: Difference::default(),
             news: String::new(),
@@ -224,8 +233,7 @@ impl Series {
             // A description may name an older CVE, whose fix it repairs.
             patch.cves.retain(|id| self.named.is_empty() || self.named.contains(id));
             if patch.cves.is_empty() {
-                let is_meant = |item: &&str| item.contains(&patch.name) || patch.is_titled(item);
-                patch.cves = news.split("\n  * ").filter(is_meant).flat_map(cves).collect();
+                patch.cves = patch.cves_in(news);
             }
         }
         self

@@ -34,6 +34,7 @@ macro_rules! scenarios {
 scenarios! {
     agent_config_map
     build_on_ubuntu
+    fix_altered_patch
     fix_beside_a_user
     fix_debian_package
     fix_debian_without_id

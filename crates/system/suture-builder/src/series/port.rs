@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::search::is_among;
-use super::{Part, Patch, Series};
+use super::search::{is_among, patches_of};
+use super::{Part, Patch, Series, cves};
 use crate::changes::{Changes, Content};
 use crate::coverage::FileKind;
 use crate::error::BuildError;
@@ -147,7 +147,59 @@ fn matching(sides: &[Content; 2], hunks: &[Vec<u8>]) -> Result<Option<BTreeSet<u
     Ok(Some(found))
 }
 
+impl Patch {
+    /// Each side of a file has only the lines of the hunks.
+    fn as_commit(&self) -> Commit {
+        let (text, mut changes) = (String::from_utf8_lossy(&self.text), BTreeMap::<_, [String; 2]>::new());
+        let (lines, mut file) = (Vec::from_iter(text.split_inclusive('\n')), None);
+        for (at, line) in lines.iter().enumerate() {
+            let next = lines.get(at + 1).copied().unwrap_or_default();
+            if line.starts_with("--- ") && next.starts_with("+++ ") {
+                let is_named = |own: &&String| {
+                    [line, next].iter().any(|head| {
+                        head[4..]
+                            .split('\t')
+                            .next()
+                            .is_some_and(|name| Path::new(name.trim_end()).ends_with(own))
+                    })
+                };
+                file = self.files.iter().filter(is_named).max_by_key(|own| own.len());
+            } else if line.starts_with("diff ") || *line == "-- \n" {
+                file = None;
+            } else if let (Some(file), false) = (file, line.starts_with("+++ ")) {
+                for (side, mark) in changes.entry(file.into()).or_default().iter_mut().zip(['-', '+']) {
+                    side.extend(line.strip_prefix([mark, ' ']));
+                }
+            }
+        }
+        let changes =
+            changes.into_iter().map(|(file, sides)| (file, sides.map(|side| Some(side.into_bytes().into()))));
+        Commit { name: self.name.clone(), subject: self.name.clone(), changes: changes.collect() }
+    }
+}
+
 impl Series {
+    /// Gives up its patches, because the update also changes the `altered` ones. They still show where their fixes are,
+    /// unless an altered one may have another part.
+    pub(crate) fn unsplit(&mut self, why: String, altered: &[Patch]) {
+        let in_patch =
+            |patch: &Patch| cves(&String::from_utf8_lossy(&patch.text)).into_iter().chain(cves(&patch.name));
+        let shared: BTreeSet<_> =
+            altered.iter().flat_map(|patch| in_patch(patch).chain(patch.cves_in(&self.news))).collect();
+        let (patches, mut ids) = (std::mem::take(&mut self.patches), BTreeSet::new());
+        ids.extend(patches.iter().flat_map(|patch| &patch.cves - &shared));
+        for id in ids {
+            let commits = patches_of(&patches, &id).into_iter().map(|at| patches[at].as_commit()).collect();
+            self.own_commits.insert(id, commits);
+        }
+        self.unsplit = Some(why);
+    }
+
+    /// Whether a fix needs no commits of upstream, because the update has a new patch for it.
+    pub fn has_own_patch(&self, id: &str) -> bool {
+        self.own_commits.contains_key(id)
+    }
+
     /// Whether the update is more than new patches, so that only upstream's commits can split it.
     pub fn needs_commits(&self) -> bool {
         self.unsplit.is_some()
@@ -185,7 +237,8 @@ impl Series {
     /// Makes the patches of each vulnerability from its commits. An error says why there are none.
     pub fn port(&mut self, fixes: BTreeMap<String, Result<Vec<Commit>, String>>) -> Result<(), BuildError> {
         let mut owners = BTreeMap::<_, BTreeSet<String>>::new();
-        for (id, commits) in fixes {
+        let own = std::mem::take(&mut self.own_commits).into_iter().map(|(id, commits)| (id, Ok(commits)));
+        for (id, commits) in own.chain(fixes) {
             match commits.map_or_else(|why| Ok(Err(why)), |commits| self.difference.locate(&commits))? {
                 Ok(hunks) => {
                     for hunk in hunks {

@@ -162,8 +162,11 @@ pub(super) fn split<E>(
             Trial::Live { changes_library: false, .. } => (State::Live, None),
             Trial::Live { .. } => (State::LiveInPart, None),
             Trial::Same => (State::NotInProgram, None),
-            Trial::Refused { .. } | Trial::Unbuildable => {
-                (State::NeedsRestart, Some(format!("{unknown}, and the whole update can't go live")))
+            Trial::Refused { why, .. } => {
+                (State::NeedsRestart, Some(format!("{unknown}, and the whole update can't go live: {why}")))
+            }
+            Trial::Unbuildable => {
+                (State::NeedsRestart, Some(format!("{unknown}, and the whole update doesn't build")))
             }
         };
         verdicts.push(Verdict { id: Some(id.clone()), state, why, patches: Vec::new() });

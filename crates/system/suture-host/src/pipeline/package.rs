@@ -68,7 +68,9 @@ pub(super) fn run(
     if let (PackageFix::Update { fixes, releases, tries_whole, .. }, true) =
         (&package.fix, series.needs_commits())
     {
-        let commits = PackageCommits::fetch(fixes, releases.each_ref().map(String::as_str), &mut |what| {
+        let mut fixes = fixes.clone();
+        fixes.retain(|id, _| !series.has_own_patch(id));
+        let commits = PackageCommits::fetch(&fixes, releases.each_ref().map(String::as_str), &mut |what| {
             observer.step(what);
         });
         lacks_commits = commits.is_incomplete;

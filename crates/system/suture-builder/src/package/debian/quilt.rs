@@ -54,7 +54,7 @@ fn series(
     let news = news(&String::from_utf8_lossy(&changelog), &String::from_utf8_lossy(&known));
     let mut series = Series::new(old_tree, added)?.with_changelog(&news);
     // Maintainers often rewrite the headers and line numbers of old patches. Only their effect counts.
-    series.unsplit = match series.first_that_differs(changed, old_tree, new_tree) {
+    let unsplit = match series.first_that_differs(changed.clone(), old_tree, new_tree) {
         _ if is_release => Some("the update is another upstream version".to_owned()),
         Ok(patch) => patch.map(|name| format!("the update changes or drops the patch {name}")),
         Err(BuildError::PatchDoesNotApply { .. }) => {
@@ -62,8 +62,8 @@ fn series(
         }
         Err(error) => return Err(error),
     };
-    if series.unsplit.is_some() {
-        series.patches.clear();
+    if let Some(why) = unsplit {
+        series.unsplit(why, &changed);
     }
     Ok(series)
 }
@@ -165,6 +165,18 @@ mod tests {
         let ids: Vec<_> =
             found.patches.iter().map(|patch| Vec::from_iter(patch.cves.clone()).concat()).collect();
         assert_eq!(ids, ["", "CVE-2026-0002", ""]);
+    }
+
+    #[test]
+    fn a_new_patch_locates_its_fix_unless_an_altered_one_may_have_a_part() {
+        let entry = "web (1.0-2) stable; urgency=high\n\n  * CVE-2026-0001, CVE-2026-0002\n  * Update stable.diff (CVE-2026-0003).\n\n";
+        let ids = ["CVE-2026-0001", "CVE-2026-0002", "CVE-2026-0003"];
+        let patches: Vec<_> =
+            [("stable.diff", "For CVE-2026-0002")].into_iter().chain(ids.map(|id| (id, ""))).collect();
+        let (old, new) = (tree(OLD, &[("stable.diff", "")]), tree(&format!("{entry}{OLD}"), &patches));
+        fs::write(new.path().join("stable.diff.c"), "y\n").unwrap();
+        let found = series((old.path(), &package("1.0-1")), (new.path(), &package("1.0-2"))).unwrap();
+        assert_eq!(ids.map(|id| found.has_own_patch(id)), [true, false, false]);
     }
 
     #[test]
