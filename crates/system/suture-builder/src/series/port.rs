@@ -195,7 +195,7 @@ impl Series {
         self.unsplit = Some(why);
     }
 
-    /// Whether a fix needs no commits of upstream, because the update has a new patch for it.
+    /// Whether the update has a new patch that locates a fix.
     pub fn has_own_patch(&self, id: &str) -> bool {
         self.own_commits.contains_key(id)
     }
@@ -235,10 +235,17 @@ impl Series {
     }
 
     /// Makes the patches of each vulnerability from its commits. An error says why there are none.
-    pub fn port(&mut self, fixes: BTreeMap<String, Result<Vec<Commit>, String>>) -> Result<(), BuildError> {
+    pub fn port(
+        &mut self,
+        mut fixes: BTreeMap<String, Result<Vec<Commit>, String>>,
+    ) -> Result<(), BuildError> {
         let mut owners = BTreeMap::<_, BTreeSet<String>>::new();
-        let own = std::mem::take(&mut self.own_commits).into_iter().map(|(id, commits)| (id, Ok(commits)));
-        for (id, commits) in own.chain(fixes) {
+        for (id, own) in std::mem::take(&mut self.own_commits) {
+            if let Ok(commits) = fixes.entry(id).or_insert(Ok(Vec::new())) {
+                commits.extend(own);
+            }
+        }
+        for (id, commits) in fixes {
             match commits.map_or_else(|why| Ok(Err(why)), |commits| self.difference.locate(&commits))? {
                 Ok(hunks) => {
                     for hunk in hunks {

@@ -69,7 +69,8 @@ pub(super) fn run(
         (&package.fix, series.needs_commits())
     {
         let mut fixes = fixes.clone();
-        fixes.retain(|id, _| !series.has_own_patch(id));
+        // The tracker's commits may be another part of a fix, which lies in an altered patch.
+        fixes.retain(|id, fix| !series.has_own_patch(id) || !fix.tracked.is_empty());
         let commits = PackageCommits::fetch(&fixes, releases.each_ref().map(String::as_str), &mut |what| {
             observer.step(what);
         });

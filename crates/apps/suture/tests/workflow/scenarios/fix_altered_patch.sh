@@ -27,6 +27,15 @@ cache_base_system
 dpkg --install 1.0-1/*.deb
 start cserver
 
+# A commit that the tracker names may be another part of the fix, inside the altered patch.
+mkdir $ADVISORIES/CVE
+printf 'CVE-2099-0001\n\t- cserver 1.0-2\n\tNOTE: Fixed by: https://example.org/missing/commit/%040d\n' 1 > $ADVISORIES/CVE/list
+git config --system "url.file://$WORK/.insteadOf" https://example.org/
+exits 3 suture fix cserver --yes --probation 1s --json
+states open open
+json '.updates[0].fates["CVE-2099-0001"].why | contains("be fetched")'
+rm $ADVISORIES/CVE/list
+
 exits 3 suture fix cserver --yes --probation 1s --json
 states patched open
 json '.updates[0].fates["CVE-2099-0002"].why | contains("changes or drops the patch stable.diff") and contains("state")'
