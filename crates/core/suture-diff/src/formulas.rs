@@ -276,7 +276,6 @@ impl<C: Code> Formulas<C> {
     fn parameter(&self, location: Location) -> Formula {
         match (location, self.passed.iter().find(|(passed, _)| *passed == location)) {
             (_, Some((_, argument))) => argument.clone(),
-
             (Location::Register(Register::ZERO), _) => Formula::of(0),
             (Location::Register(register), _) => Formula::of(fingerprint(register)),
             _ => Formula::of(FRAME),

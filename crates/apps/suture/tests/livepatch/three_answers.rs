@@ -139,3 +139,27 @@ fn a_guard_that_the_program_resets_shows_nothing() {
     assert_eq!(["l", "r"].map(|line| target.ask(line)), ["9", "9"]);
     assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(6));
 }
+
+#[test]
+fn a_difference_that_may_be_the_compilers_or_a_loggers_is_a_doubt() {
+    for compiler in ["gcc -O0", "gcc -O2", "clang -O2"] {
+        let report = Pair::build("c/long.c", compiler).diff();
+        let found = report["already_run"].as_array().unwrap().iter().map(|code| &code["function"]);
+        assert_eq!(Vec::from_iter(found), ["stale_reset", "stale_default", "stale_short"], "{compiler}");
+        let notes = report["notes"].as_array().unwrap().iter().map(|note| note.as_str().unwrap());
+        assert_eq!(
+            Vec::from_iter(notes.filter_map(|note| note.strip_prefix("old state is unknown: "))),
+            [
+                "doubtful_mask is too long to compare exactly, and makes values that are kept in session",
+                "doubtful_log changes a call that leads to note, whose stores were not compared"
+            ],
+            "{compiler}"
+        );
+    }
+}
+
+#[test]
+fn a_long_function_still_cannot_outgrow_live_allocations() {
+    let refused = Pair::build("c/long.c", "gcc -O2 -DGROWN").try_diff(&[]);
+    assert_eq!(crate::statics::codes(&refused), ["data-resized make"]);
+}

@@ -53,6 +53,7 @@ use crate::equivalence::{Changed, Same};
 use crate::options::{Options, decision};
 use crate::side::EntityId;
 use crate::{data, names};
+use kept::{Holder, VISITS_MAX};
 use outputs::Version;
 use phases::Phases;
 use program::Program;
@@ -74,7 +75,7 @@ pub(super) struct OldState {
 impl OldState {
     /// Notes what is left to say of a function without a finding.
     fn note_trail(&mut self, old: &Program<'_, '_>, id: EntityId, trail: &Trail, options: &Options) {
-        self.notes.extend(trail.doubt.as_ref().map(|why| doubt_note(&old.name(id), why)));
+        self.notes.extend(trail.why_unknown().map(|why| doubt_note(&old.name(id), &why)));
         if !trail.loops.is_empty() {
             let names: Vec<_> = trail.loops.keys().map(|function| old.name(*function)).collect();
             let why = format!("makes values that a loop of {} carries", listed(&names, 3));
@@ -119,9 +120,8 @@ pub(super) fn compare(
             || variables.is_empty()
                 && edits.iter().any(|edit| edit.old.function == id && may_repair(hooked, edit.new))
     };
-    let functions = edits
-        .iter()
-        .map(|edit| (edit.old.function, edit.stale(&edits, !options.compatible_types.is_empty())));
+    let has_new_layout = !options.compatible_types.is_empty();
+    let functions = edits.iter().map(|edit| (edit.old.function, edit.stale(&edits, has_new_layout)));
     let objects = overwritten.iter().map(|(id, _)| (*id, results::copied(&phases, *id)));
     let suspending = coroutines::suspending(&old);
     for (id, stale) in functions.chain(objects) {
@@ -134,19 +134,19 @@ pub(super) fn compare(
             .on_demand
             .take()
             .or(stale)
-            .or_else(|| Some(Stale::served_by(&old.name(trail.serving.or(unseen)?))));
+            .or_else(|| Some(Stale::held(&old, Holder::Frame(trail.serving.or(unseen)?))));
         if stale.is_none() {
             found.note_trail(&old, id, &trail, options);
         }
+        let may_be_stale = trail.visits > VISITS_MAX
+            || [&stale, &trail.suspected].into_iter().flatten().any(|own| !is_repaired(id, own));
+        if let Some(maker) = edits.iter().find(|edit| may_be_stale && edit.old.function == id) {
+            let unset = || members::unset(maker, &edits, transient_users, has_new_layout);
+            found.refusals.extend(variables::outgrown(maker, &edits).or_else(unset));
+        }
         let Some(Stale { why, .. }) = stale.filter(|stale| !is_repaired(id, stale)) else { continue };
-        found.refusals.extend(edits.iter().find(|edit| edit.old.function == id).and_then(|maker| {
-            variables::outgrown(maker, &edits).or_else(|| {
-                members::unset(maker, &edits, transient_users, !options.compatible_types.is_empty())
-            })
-        }));
-        found
-            .notes
-            .extend(trail.doubt.filter(|_| !loops.is_empty()).map(|why| doubt_note(&old.name(id), &why)));
+        let doubt = trail.why_unknown().filter(|_| !loops.is_empty());
+        found.notes.extend(doubt.map(|why| doubt_note(&old.name(id), &why)));
         let run = AlreadyRun { function: old.name(id), why, loops, holders };
         options.list_old_results(run, &mut found.already_run, &mut found.notes);
     }
@@ -185,13 +185,15 @@ pub(super) fn compare(
     found
 }
 
-/// Those of the `functions` that are replaced, or that run only below such a one.
+/// The replaced functions, and those of the `functions` that run only below them. None has a frame at the switch.
 fn vacated(
     old: &Program<'_, '_>,
     mut functions: BTreeSet<EntityId>,
     changed: &[Changed],
 ) -> BTreeSet<EntityId> {
     let replaced: BTreeSet<_> = changed.iter().map(|(id, ..)| *id).collect();
+    // The variables of a future outlast its frames.
+    functions.extend(replaced.iter().filter(|id| !async_main::is_future(old, **id)));
     loop {
         let is_below = |id: EntityId| {
             let calls = |user| functions.contains(&user) && !old.graph(user).calls_of(id).is_empty();

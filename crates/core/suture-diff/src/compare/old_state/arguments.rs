@@ -50,12 +50,8 @@ fn stored_by(program: &Program<'_, '_>, callee: EntityId, number: usize, depth: 
     let nodes: BTreeSet<_> =
         pointers.iter().copied().filter(|source| matches!(source, Source::Result(_))).collect();
     pointers.extend(nodes.into_iter().flat_map(bases));
-    for (inner, passed) in &values.calls {
-        if let Some(position) =
-            passed.arguments.iter().position(|value| value.contains(&Source::Argument(number)))
-        {
-            pointers.extend(stored_by_call(program, callee, *inner, position, depth + 1));
-        }
+    for (inner, position) in values.passing(|source| *source == Source::Argument(number)) {
+        pointers.extend(stored_by_call(program, callee, inner, position, depth + 1));
     }
     pointers
 }
@@ -115,15 +111,11 @@ impl<'a, 'd> Escape<'a, 'd> {
             site != origin && reached[origin] || graph.exits.iter().any(|exit| reached[*exit] && !ends(*exit))
         };
         let after = graph.after(origin);
-        values.calls.iter().filter(|(site, _)| after[**site]).any(|(site, call)| {
-            // The kernel gets the pointer in an event on the stack.
-            let is_watched =
-                program.callee(function, *site) == "epoll_ctl" && values.in_frame.iter().any(is_it);
-            let mut numbers =
-                (0..call.arguments.len()).filter(|number| has_it(&call.arguments[*number])).peekable();
-            (is_watched || numbers.peek().is_some())
-                && outlives(*site)
-                && (is_watched || numbers.any(|number| self.of_argument(function, *site, number, depth)))
-        })
+        // The kernel gets the pointer in an event on the stack.
+        let is_watched =
+            |site| program.callee(function, site) == "epoll_ctl" && values.in_frame.iter().any(is_it);
+        let mut passed = values.passing(is_it).filter(|(site, _)| after[*site] && outlives(*site));
+        values.calls.keys().any(|site| after[*site] && is_watched(*site) && outlives(*site))
+            || passed.any(|(site, number)| self.of_argument(function, site, number, depth))
     }
 }

@@ -59,23 +59,18 @@ fn local_calls(program: &Program<'_, '_>, function: EntityId) -> Option<Vec<(Ent
     program.index().pointers_to(function).is_empty().then_some(())?;
     for user in program.index().users(function).filter(|user| takes(program, *user, function)) {
         let values = program.values(user);
-        let (own, others): (Vec<_>, Vec<_>) =
-            values.calls.iter().partition(|(_, call)| call.pointer.contains(&address));
-        let is_used = |site, number| {
+        let calls_it = |site: &Site| values.calls[site].pointer.contains(&address);
+        let own: Vec<_> = values.calls.keys().copied().filter(calls_it).collect();
+        let mut passed = values.passing(|source| *source == address).filter(|(site, _)| !calls_it(site));
+        let is_passed = passed.any(|(site, number)| {
             program.calls_argument(user, site, number)
                 || Escape::new(program).of_argument(user, site, number, 0)
-        };
-        let is_passed = others.iter().any(|(site, call)| {
-            call.arguments
-                .iter()
-                .enumerate()
-                .any(|(number, value)| value.contains(&address) && is_used(**site, number))
         });
         let is_stored = values.stores.iter().any(|store| store.value.contains(&address));
         if own.is_empty() || is_passed || is_stored || values.returned.contains(&address) {
             return None;
         }
-        found.extend(own.iter().map(|(site, _)| (user, **site)));
+        found.extend(own.into_iter().map(|site| (user, site)));
     }
     Some(found)
 }
@@ -103,29 +98,24 @@ pub(super) fn is_callback(program: &Program<'_, '_>, function: EntityId) -> bool
 
 /// Whether code outside the build may call a function.
 pub(super) fn has_outside_callers(program: &Program<'_, '_>, function: EntityId) -> bool {
+    let is_it = |source: &Source| *source == Source::Address((function, 0));
     let passes = |user| {
-        program.values(user).calls.iter().any(|(site, call)| {
-            call.arguments.iter().any(|value| value.contains(&Source::Address((function, 0))))
-                && program.is_foreign(program.callee(user, *site))
-        })
+        program.values(user).passing(is_it).any(|(at, _)| program.is_foreign(program.callee(user, at)))
     };
     program.is_exported(function) || program.index().users(function).any(passes)
 }
 
 /// The variables in which code stores the address of a function or a table.
 fn registrations(program: &Program<'_, '_>, id: EntityId) -> Vec<Place> {
-    let has_it =
-        |value: &[Source]| value.iter().any(|source| matches!(source, Source::Address(to) if to.0 == id));
+    let is_it = |source: &Source| matches!(source, Source::Address(to) if to.0 == id);
     let mut found = Vec::new();
     for user in program.index().users(id).take(USERS_MAX) {
         let values = program.values(user);
-        for store in values.stores.iter().filter(|store| has_it(&store.value)) {
+        for store in values.stores.iter().filter(|store| store.value.iter().any(is_it)) {
             found.extend(store.places().next().or_else(|| program.variable_behind(&store.base)));
         }
-        for (site, call) in &values.calls {
-            for number in (0..call.arguments.len()).filter(|number| has_it(&call.arguments[*number])) {
-                found.extend(program.variable_behind(&stored_by_call(program, user, *site, number, 0)));
-            }
+        for (site, number) in values.passing(is_it) {
+            found.extend(program.variable_behind(&stored_by_call(program, user, site, number, 0)));
         }
     }
     found

@@ -109,7 +109,6 @@ pub(super) fn dropped(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option
         }
     }
     let mut search = Search::for_default(phases);
-
     lost.iter().filter(|(was, ..)| !balances::writes_lock(old, was.site, all)).find_map(|(was, _, offset)| {
         search.behind(old.function, was.site, (&was.base, *offset), Product::Object, 0)
     })

@@ -1,5 +1,6 @@
 //! Follows a result of a changed function through its callers, to a place where it outlives them.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use super::arguments::{Escape, stored_by_call};
@@ -16,6 +17,8 @@ use crate::side::EntityId;
 
 /// A value that passes through more callers counts as kept. This bounds the recursion.
 const CALLERS_MAX: u32 = 200;
+/// How many instructions the searches for one function may pass over, which bounds their time.
+pub(super) const VISITS_MAX: usize = 400_000;
 /// Beyond so many callers, early code has stored input that the old code accepted, and no longer its answer.
 const ANSWER_CALLERS_MAX: u32 = 2;
 
@@ -57,13 +60,8 @@ pub(super) struct Search<'a, 'd> {
 
 impl<'a, 'd> Search<'a, 'd> {
     pub(super) fn new(phases: &'a Phases<'a, 'd>) -> Self {
-        Self {
-            phases,
-            program: phases.program,
-            seen: BTreeSet::new(),
-            objects: BTreeSet::new(),
-            is_default: false,
-        }
+        let (seen, objects) = Default::default();
+        Self { phases, program: phases.program, seen, objects, is_default: false }
     }
 
     /// A search for a value that certainly differs. It also counts as kept where its trail gets lost.
@@ -74,6 +72,16 @@ impl<'a, 'd> Search<'a, 'd> {
     /// Notes that the trail ends in a function, for a reason that follows "makes values that".
     fn give_up(&self, why: &str, function: EntityId) {
         self.phases.doubt(|| format!("makes values that {why} in {}", self.program.name(function)));
+    }
+
+    /// Counts a pass over a function. `None` once there have been too many.
+    fn visit(&self, function: EntityId) -> Option<()> {
+        self.phases.trail.borrow_mut().visits += self.program.graph(function).code.len();
+        let is_over = self.phases.trail.borrow().visits > VISITS_MAX;
+        if is_over {
+            self.give_up("spread too far to follow", function);
+        }
+        (!is_over).then_some(())
     }
 
     /// Notes a loop whose frames keep the value. The search goes on unless the value outlasts them.
@@ -91,8 +99,15 @@ impl<'a, 'd> Search<'a, 'd> {
         None
     }
 
+    /// The holder of any object that a function allocates.
+    pub(super) fn of_allocations(&mut self, function: EntityId) -> Option<Holder> {
+        let (program, graph) = (self.program, self.program.graph(function));
+        let mut sites = graph.calls.keys().filter(|site| program.allocates(function, **site));
+        sites.find_map(|site| self.of_allocation(function, *site, 0))
+    }
+
     /// The holder of the object that the call at `site` allocates.
-    pub(super) fn of_allocation(&mut self, function: EntityId, site: Site, depth: u32) -> Option<Holder> {
+    fn of_allocation(&mut self, function: EntityId, site: Site, depth: u32) -> Option<Holder> {
         if !self.objects.insert((function, site)) {
             return None;
         }
@@ -193,6 +208,7 @@ impl<'a, 'd> Search<'a, 'd> {
             }
         }
         if self.lasts_in(function, product) {
+            self.visit(function)?;
             let copied = pointer.iter().filter_map(|source| match source {
                 Source::Frame(start) => carried(program, function, site, Some((*start, offset))),
                 _ => None,
@@ -274,6 +290,7 @@ impl<'a, 'd> Search<'a, 'd> {
         depth: u32,
     ) -> Option<Holder> {
         let program = self.program;
+        self.visit(function)?;
         let (values, after) = (program.values(function), program.graph(function).after(origin));
         for store in values.stores.iter().filter(|store| after[store.site] && store.value.iter().any(is_it)) {
             if store.is_update() && product != Product::Object || self.is_cleared(function, store) {
@@ -292,39 +309,31 @@ impl<'a, 'd> Search<'a, 'd> {
                 return found;
             }
         }
-        for (site, call) in values
-            .calls
-            .iter()
-            .filter(|(site, _)| product != Product::Answer && **site != origin && after[**site])
-        {
-            if call.pushed.iter().flatten().any(is_it) {
-                self.give_up("are passed on the stack", function);
+        let is_later = |site: &Site| product != Product::Answer && *site != origin && after[*site];
+        if values.calls.iter().any(|(site, call)| is_later(site) && call.pushed.iter().flatten().any(is_it)) {
+            self.give_up("are passed on the stack", function);
+        }
+        for (site, number) in values.passing(is_it).filter(|(site, _)| is_later(site)) {
+            let is_looped = |sites: &BTreeSet<Site>| sites.contains(&site) && !sites.contains(&origin);
+            if !self.phases.vacated.contains(&function) && program.loops(function).iter().any(is_looped) {
+                let round =
+                    Round::all(program, function, origin).into_iter().find(|own| is_looped(&own.sites));
+                round.and_then(|own| self.note(function, own.keeps(&program.graph(function), origin, false)));
             }
-            for number in (0..call.arguments.len()).filter(|number| call.arguments[*number].iter().any(is_it))
+            let is_unknown = program.graph(function).calls.get(&site) == Some(&None)
+                || program.is_foreign(program.callee(function, site));
+            if is_unknown || Escape::new(program).of_argument(function, site, number, 0) {
+                self.give_up("go to an unknown or distant callee", function);
+            }
+            if program.callee(function, site) == "pthread_create" && number == 3
+                || self.phases.at(function, site, Paths::All) == Some(Phase::Main)
+                    && program.waits(function, site, Wait::EventOrInput)
             {
-                let is_looped = |sites: &BTreeSet<Site>| sites.contains(site) && !sites.contains(&origin);
-                if !self.phases.vacated.contains(&function) && program.loops(function).iter().any(is_looped) {
-                    let round =
-                        Round::all(program, function, origin).into_iter().find(|own| is_looped(&own.sites));
-                    round.and_then(|own| {
-                        self.note(function, own.keeps(&program.graph(function), origin, false))
-                    });
-                }
-                let is_unknown = program.graph(function).calls.get(site) == Some(&None)
-                    || program.is_foreign(program.callee(function, *site));
-                if is_unknown || Escape::new(program).of_argument(function, *site, number, 0) {
-                    self.give_up("go to an unknown or distant callee", function);
-                }
-                if program.callee(function, *site) == "pthread_create" && number == 3
-                    || self.phases.at(function, *site, Paths::All) == Some(Phase::Main)
-                        && program.waits(function, *site, Wait::EventOrInput)
-                {
-                    return Some(Holder::Frame(function));
-                }
-                let pointer = stored_by_call(program, function, *site, number, 0);
-                if let Some(found) = self.behind(function, *site, (&pointer, 0), product, depth) {
-                    return Some(found);
-                }
+                return Some(Holder::Frame(function));
+            }
+            let pointer = stored_by_call(program, function, site, number, 0);
+            if let Some(found) = self.behind(function, site, (&pointer, 0), product, depth) {
+                return Some(found);
             }
         }
         if self.lasts_in(function, product)
@@ -392,19 +401,19 @@ impl<'a, 'd> Search<'a, 'd> {
         let is_cached = |source: &Source| {
             !matches!(source, Source::Address(_)) && self.variable(function, &[*source]) == Some(place)
         };
-        let before = graph.reach(graph.entry, &|from, _| from != origin);
+        let before = LazyCell::new(|| graph.reach(graph.entry, &|from, _| from != origin));
         let looks_up = |(site, tested): (&Site, &Vec<Source>)| {
             before[*site] && self.variable(function, tested).is_some() && graph.after(*site)[origin]
         };
         let decides = |(site, tested): (&Site, &Vec<Source>)| {
-            before[*site] && tested.contains(&Source::Content(place)) && !graph.after(*site)[origin]
+            tested.contains(&Source::Content(place)) && before[*site] && !graph.after(*site)[origin]
         };
-        let answers = values.returned.iter().any(is_cached) && program.has_result(function)
-            || values.tests.iter().any(decides);
+        let answers = values.returned.iter().any(is_cached) && program.has_result(function);
+        (answers || values.tests.iter().any(decides)).then_some(())?;
         let tested = values.tests.iter().filter(|test| looks_up(*test)).flat_map(|(_, tested)| tested);
         let tested: Vec<_> =
             tested.filter_map(|source| Some(self.variable(function, &[*source])?.0)).collect();
-        (answers && !tested.is_empty() && graph.can_skip(origin)).then_some(())?;
+        (!tested.is_empty() && graph.can_skip(origin)).then_some(())?;
         // Early code doesn't compute it again.
         if self.phases.of(function, Paths::All).is_some() {
             return Some(Holder::Variable(place.0));
@@ -426,7 +435,7 @@ impl<'a, 'd> Search<'a, 'd> {
     ) -> Option<Holder> {
         let mut trail = self.phases.trail.borrow_mut();
         trail.watch(code, tested.into_iter().chain([variable]));
-        trail.on_demand.get_or_insert_with(|| Stale::kept_in(&self.program.name(variable), variable));
+        trail.on_demand.get_or_insert_with(|| Stale::held(self.program, Holder::Variable(variable)));
         None
     }
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use suture_change::paths::reach;
-use suture_elf::Slot;
 
 use super::async_main;
 use super::callbacks::is_callback;
@@ -43,7 +42,7 @@ const LAZY_DEPTH_MAX: u32 = 1;
 
 pub(super) struct Phases<'a, 'd> {
     pub(super) program: &'a Program<'a, 'd>,
-    /// The users of transient types that have no frames at the switch, so that their loops keep nothing.
+    /// The functions that have no frames at the switch, so that their loops keep nothing.
     pub(super) vacated: BTreeSet<EntityId>,
     /// What the searches have met since this was last taken.
     pub(super) trail: std::cell::RefCell<super::trail::Trail>,
@@ -58,18 +57,9 @@ pub(super) struct Phases<'a, 'd> {
 
 impl<'a, 'd> Phases<'a, 'd> {
     pub(super) fn new(program: &'a Program<'a, 'd>, is_live: &'a dyn Fn(EntityId) -> bool) -> Self {
-        let (first, once) = (first_functions(program.side), std::cell::OnceCell::new());
-        Self {
-            program,
-            vacated: BTreeSet::new(),
-            trail: std::cell::RefCell::default(),
-            is_live,
-            first,
-            known: Memo::new(),
-            regions: Memo::new(),
-            awaited: Memo::new(),
-            once,
-        }
+        let (vacated, trail, known, regions, awaited, once) = Default::default();
+        let first = first_functions(program.side);
+        Self { program, vacated, trail, is_live, first, known, regions, awaited, once }
     }
 
     /// Notes why a search is incomplete, unless there is a reason already.
@@ -142,17 +132,16 @@ impl<'a, 'd> Phases<'a, 'd> {
     /// The calls that pass a function to a new thread, or to a callee that runs it at once and doesn't wait.
     fn callbacks(&self, user: EntityId, function: EntityId) -> Vec<Site> {
         let (program, values) = (self.program, self.program.values(user));
-        let runs = |site: Site, number: usize| {
+        let runs = |&(site, number): &(Site, usize)| {
             program.callee(user, site) == "pthread_create"
                 || program.calls_argument(user, site, number)
                     && !program.waits(user, site, Wait::EventOrInput)
         };
-        let sites = values.calls.iter().filter_map(|(site, call)| {
-            let number =
-                call.arguments.iter().position(|value| value.contains(&Source::Address((function, 0))))?;
-            runs(*site, number).then_some(*site)
-        });
-        sites.collect()
+        values
+            .passing(|own| *own == Source::Address((function, 0)))
+            .filter(runs)
+            .map(|(site, _)| site)
+            .collect()
     }
 
     fn is_unused(&self, function: EntityId) -> bool {
@@ -170,17 +159,14 @@ impl<'a, 'd> Phases<'a, 'd> {
     /// Whether the program may do more than compute and exit. A library of a third party may wait in any call.
     fn can_serve(&self, main: EntityId) -> bool {
         let program = self.program;
-        let is_foreign =
-            |slot: &Slot<'_>| matches!(slot, Slot::Import(import, _) if !library::is_of_toolchain(*import));
         let may_wait = |name: &str| {
             library::waits_for_event(name)
                 || library::reads_input(name)
                 || matches!(name, "syscall" | "ioctl" | "dlsym" | "pthread_create")
         };
-        let build = program.side.build;
-        !build.is_dynamic()
+        !program.side.build.is_dynamic()
             || !program.index().importers(&may_wait).is_empty()
-            || build.slots().values().any(is_foreign)
+            || !program.foreign.is_empty()
             || !program.returns(Target::Local(main))
             || !program.loops(main).is_empty()
     }

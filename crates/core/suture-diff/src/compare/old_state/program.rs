@@ -19,11 +19,13 @@ use crate::{fields, names};
 /// Answers that are computed once.
 pub(super) struct Memo<K, V>(RefCell<BTreeMap<K, V>>);
 
-impl<K: Ord + Copy, V: Clone> Memo<K, V> {
-    pub(super) fn new() -> Self {
+impl<K, V> Default for Memo<K, V> {
+    fn default() -> Self {
         Self(RefCell::default())
     }
+}
 
+impl<K: Ord + Copy, V: Clone> Memo<K, V> {
     pub(super) fn get(&self, key: K, compute: impl FnOnce() -> V) -> V {
         let known = self.0.borrow().get(&key).cloned();
         known.unwrap_or_else(|| {
@@ -56,6 +58,8 @@ const WRITERS_MAX: usize = 8;
 pub(super) struct Program<'a, 'd> {
     pub(super) side: &'a Side<'a, 'd>,
     pub(super) debug: Option<&'a DebugInfo<'d>>,
+    /// The imports from libraries other than the C and C++ runtimes.
+    pub(super) foreign: BTreeSet<&'d str>,
     index: OnceCell<Index<'d>>,
     waiting: [OnceCell<BTreeSet<EntityId>>; 2],
     returns: Memo<Target<'d>, bool>,
@@ -69,18 +73,24 @@ pub(super) struct Program<'a, 'd> {
 
 impl<'a, 'd> Program<'a, 'd> {
     pub(super) fn new(side: &'a Side<'a, 'd>, debug: Option<&'a DebugInfo<'d>>) -> Self {
-        let (index, waiting) = Default::default();
+        let (index, waiting, returns, signatures, graphs, loops, values, member_calls) = Default::default();
+        let foreign = side.build.slots().values().filter_map(|slot| match slot {
+            Slot::Import(import, _) if !library::is_of_toolchain(*import) => Some(import.name),
+            _ => None,
+        });
+        let foreign = foreign.collect();
         Self {
             side,
             debug,
+            foreign,
             index,
             waiting,
-            returns: Memo::new(),
-            signatures: Memo::new(),
-            graphs: Memo::new(),
-            loops: Memo::new(),
-            values: Memo::new(),
-            member_calls: Memo::new(),
+            returns,
+            signatures,
+            graphs,
+            loops,
+            values,
+            member_calls,
         }
     }
 
@@ -190,6 +200,11 @@ impl<'a, 'd> Program<'a, 'd> {
         entity.is_none_or(|entity| entity.kind == EntityKind::Object && entity.writable && !entity.imported)
     }
 
+    /// The variables that a function or its callees use.
+    pub(super) fn variables_below(&self, function: EntityId) -> BTreeSet<EntityId> {
+        self.index().below(vec![function]).into_iter().filter(|id| self.is_variable(*id)).collect()
+    }
+
     /// The variable that a pointer leads into or was read from. An address counts before a content, which may be an index.
     pub(super) fn variable_behind(&self, pointer: &[Source]) -> Option<Place> {
         pointer.iter().find_map(|source| match source {
@@ -208,10 +223,8 @@ impl<'a, 'd> Program<'a, 'd> {
                 .any(|symbol| symbol.section.is_some() && symbol.address == address)
     }
 
-    /// Whether a function is imported from a library other than the C and C++ runtimes.
     pub(super) fn is_foreign(&self, name: &str) -> bool {
-        let is_it = |slot: &Slot<'_>| matches!(slot, Slot::Import(import, _) if import.name == name && !library::is_of_toolchain(*import));
-        self.side.build.slots().values().any(is_it)
+        self.foreign.contains(name)
     }
 
     pub(super) fn signature(&self, function: EntityId) -> Option<Rc<Signature>> {

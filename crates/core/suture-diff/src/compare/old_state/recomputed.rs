@@ -19,14 +19,15 @@ use super::outputs::{Sink, Version};
 use super::program::Program;
 use super::results::Change;
 use super::values::{Source, THREAD};
-use super::writes::{MEMBER_LEN, Object, Write, delegated_writes};
+use super::writes::{MEMBER_LEN, Object, Write, delegated_writes, pointers};
 use super::{async_main, formats, library};
-use crate::arch::Register;
 use crate::formulas::{Formula, Formulas, Members, Role, Store, changed_calls};
 use crate::side::EntityId;
 
 /// The stores in so many levels of callees count as those of a function.
 const CALLEES_MAX: u32 = 2;
+/// The variables that a callee with more users sets are not compared.
+const USERS_MAX: usize = 32;
 /// How many instructions may lie between the test for a panic, the store that poisons a lock, and its release.
 const POISON_DISTANCE: usize = 6;
 
@@ -46,7 +47,8 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
     let mut members = Members::new([0, 1].map(|side| {
         let (version, calls) = (versions[side], &calls[side]);
         let follows = |site| calls.contains(&site) && is_compared(version, site);
-        let writes = delegated_writes(version, CALLEES_MAX, &follows);
+        let mut writes = delegated_writes(version, CALLEES_MAX, &follows);
+        writes.retain(|write| !is_bookkeeping(version, write));
         let mut trail = phases.trail.borrow_mut();
         trail.doubt = trail.doubt.take().or_else(|| doubt(version, calls, &writes));
         stores(version, &mut formulas[side], writes)
@@ -61,15 +63,13 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
                 && (was.1, was.2) == (is.1, is.2)
                 && old.program.has_own_convention(old.function)
     });
-    let found = replaced(change, all, &members, &mut formulas)
-        .or_else(|| unset(change, all, &members, &mut formulas))
+    let found = change
+        .estimated(|| replaced(change, all, &members, &mut formulas))
+        .or_else(|| unset(change, all, &members, &mut formulas, true))
         .or_else(|| {
-            result_registers(old.program, old.function).iter().find(|register| {
-                let [before, after] =
-                    [0, 1].map(|side| returned(versions[side], &mut formulas[side], **register));
-                before.iter().any(|was| was.is_lost(&after))
-            })?;
-            of_setting(change, Exit::Result)
+            change.estimated(|| {
+                unset(change, all, &members, &mut formulas, false).or_else(|| result(change, &mut formulas))
+            })
         });
     if members.are_cut(&formulas) {
         phases.doubt(|| TOO_INTRICATE.to_owned());
@@ -80,6 +80,12 @@ pub(super) fn holder(change: &Change<'_, '_>, all: &[Change<'_, '_>]) -> Option<
 /// Whether the stores of the callee at `site` count.
 fn is_compared(Version { program, function, .. }: Version<'_, '_>, site: Site) -> bool {
     program.local_callee(function, site).is_some_and(|id| !library::only_manages_memory(&program.name(id)))
+}
+
+/// Whether a callee that much of the program uses sets a variable, as a logger does. That says little about one call.
+fn is_bookkeeping(version: Version<'_, '_>, write: &Write) -> bool {
+    write.callees.first().is_some_and(|(id, _)| version.program.index().users(*id).nth(USERS_MAX).is_some())
+        && matches!(write.place(version), Some(((Sink::Variable(_), false), _)))
 }
 
 /// Names a function at any depth below `calls` with a store that may last, but isn't among the `compared` ones.
@@ -279,17 +285,20 @@ fn may_be_error(version: Version<'_, '_>, sink: Sink, at: Site) -> bool {
         && version.may_write_error(at)
 }
 
+/// The holder of a member that the new version sets in a further place. That `is_plain` if it is the first, and has one pointer.
 fn unset(
     change: &Change<'_, '_>,
     all: &[Change<'_, '_>],
     members: &Members<Member, Rc<Write>>,
     formulas: &mut [Formulas<Function<'_, '_>>; 2],
+    is_plain: bool,
 ) -> Option<Holder> {
     let Change { phases, old, .. } = *change;
     let earlier = LazyCell::new(|| delegated_writes(old, CALLEES_MAX, &|_| true));
     let mut search = Search::for_default(phases);
-    let mut added = members.added(formulas).into_iter().filter(|((object, ..), store)| {
-        (object.0 != Sink::Allocation || is_looked_up(change.new, &store.detail))
+    let mut added = members.added(formulas).into_iter().filter(|(member @ (object, ..), store)| {
+        is_plain == (!members.was_set(member) && pointers(&store.detail.base) <= 1)
+            && (object.0 != Sink::Allocation || is_looked_up(change.new, &store.detail))
             && !writes_lock(change.new, store.at, all)
             && !prints(change.new, &store.detail)
     });
@@ -316,7 +325,7 @@ fn unset(
             None if store.detail.clears() => was.len.is_none() || was.clears() && was.is_indexed,
             _ => true,
         };
-        let was_set = |offset| {
+        let is_covered = |offset| {
             earlier.iter().filter(is_alike).any(|was| {
                 was.place(old).is_some_and(|(written, bytes)| {
                     written == object
@@ -325,8 +334,9 @@ fn unset(
                 })
             })
         };
-        let offset =
-            (start..end).step_by(MEMBER_LEN).find(|offset| members.was_set(member) || !was_set(*offset))?;
+        let offset = (start..end)
+            .step_by(MEMBER_LEN)
+            .find(|offset| members.was_set(member) || !is_covered(*offset))?;
         match object.0 {
             Sink::Argument(0) if object.1 && async_main::is_boxed(old.program, old.function) => {
                 Some(Holder::Unknown)
@@ -374,11 +384,13 @@ fn unless_returned(
     }
 }
 
-fn returned(
-    version: Version<'_, '_>,
-    formulas: &mut Formulas<Function<'_, '_>>,
-    register: Register,
-) -> Vec<Formula> {
-    let Version { program, function, .. } = version;
-    program.graph(function).exits.iter().map(|exit| formulas.returned(*exit, register)).collect()
+/// The holder of a result that the new version computes in another way.
+fn result(change: &Change<'_, '_>, formulas: &mut [Formulas<Function<'_, '_>>; 2]) -> Option<Holder> {
+    result_registers(change.old.program, change.old.function).iter().find(|register| {
+        let [before, after]: [Vec<_>; 2] = [(0, change.old), (1, change.new)].map(|(side, version)| {
+            version.graph().exits.iter().map(|exit| formulas[side].returned(*exit, **register)).collect()
+        });
+        before.iter().any(|was| was.is_lost(&after))
+    })?;
+    of_setting(change, Exit::Result)
 }

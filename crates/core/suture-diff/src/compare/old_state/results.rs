@@ -7,17 +7,20 @@ use suture_delta::refusal::{Refusal, RefusalCode};
 
 use super::arguments::{Escape, stored_by_call};
 use super::graph::Site;
-use super::kept::{Exit, Holder, Product, Search};
+use super::kept::{Exit, Holder, Product, Search, VISITS_MAX};
 use super::lazy::{self, Region};
 use super::library;
-use super::outputs::{Constant, Outputs, Sink, Version, defaults, differing};
+use super::outputs::{Constant, Outputs, Part, Sink, Version, defaults, differing};
 use super::phases::{Paths, Phase, Phases};
-use super::values::Source;
+use super::program::Program;
+use super::values::{Call, Source};
 use super::{callbacks, copies, recomputed};
 use crate::side::EntityId;
 
 /// A setter of an unknown library may take an object, an option and a value.
 const SETTER_ARITY: usize = 3;
+/// In a function with more instructions, a compiler rearranges so much that unchanged stores look changed.
+const COMPARABLE_LEN_MAX: usize = 256;
 
 /// Results of old code that stay in use.
 pub(super) struct Stale {
@@ -28,14 +31,20 @@ pub(super) struct Stale {
 }
 
 impl Stale {
-    pub(super) fn kept_in(name: &str, variable: EntityId) -> Self {
-        Self { why: format!("makes values that are kept in {name}"), variables: [variable].into() }
+    fn new(why: impl Into<String>) -> Self {
+        Self { why: why.into(), variables: BTreeSet::new() }
     }
 
-    pub(super) fn served_by(function: &str) -> Self {
-        Self {
-            why: format!("makes values that {function} keeps while it serves"),
-            variables: BTreeSet::new(),
+    pub(super) fn held(program: &Program<'_, '_>, holder: Holder) -> Self {
+        match holder {
+            Holder::Variable(id) => Self {
+                why: format!("makes values that are kept in {}", program.name(id)),
+                variables: [id].into(),
+            },
+            Holder::Frame(id) => {
+                Self::new(format!("makes values that {} keeps while it serves", program.name(id)))
+            }
+            Holder::Unknown => Self::new("makes values that its callers may keep"),
         }
     }
 }
@@ -81,19 +90,28 @@ impl Change<'_, '_> {
             .or_else(|| self.configured())
             .or_else(|| self.registered())
             .or_else(|| self.unregistered())
-            .or_else(|| self.kept(&sinks))
+            .or_else(|| self.estimated(|| self.kept(&sinks)))
             .or_else(|| self.kept_default(&before, &after))
-            .or_else(|| copies::dropped(self, all))
+            .or_else(|| self.estimated(|| copies::dropped(self, all)))
             .or_else(|| recomputed::holder(self, all));
-        let name = |id| self.old.program.name(id);
-        let why = match holder {
-            Some(Holder::Variable(id)) => return Some(Stale::kept_in(&name(id), id)),
-            Some(Holder::Frame(id)) => return Some(Stale::served_by(&name(id))),
-            Some(Holder::Unknown) => "makes values that its callers may keep",
-            None if initialises => "sets a member that has no such value in live objects",
-            None => return None,
-        };
-        Some(Stale { why: why.to_owned(), variables: BTreeSet::new() })
+        let unset = || Stale::new("sets a member that has no such value in live objects");
+        holder.map(|holder| Stale::held(self.old.program, holder)).or_else(|| initialises.then(unset))
+    }
+
+    /// Runs a search for a difference that may be the compiler's. In a long function, all that it finds is a doubt.
+    pub(super) fn estimated(&self, search: impl FnOnce() -> Option<Holder>) -> Option<Holder> {
+        if self.old.graph().code.len() <= COMPARABLE_LEN_MAX {
+            return search();
+        }
+        self.phases.trail.borrow().suspected.is_none().then_some(())?;
+        let earlier = self.phases.trail.take();
+        let (found, met) = (search(), self.phases.trail.replace(earlier));
+        let in_loop = met.loops.keys().next().map(|function| Holder::Frame(*function));
+        let holder = found.or(in_loop).or((met.visits > VISITS_MAX).then_some(Holder::Unknown));
+        let mut trail = self.phases.trail.borrow_mut();
+        trail.suspected = met.on_demand.or(holder.map(|holder| Stale::held(self.old.program, holder)));
+        trail.doubt = trail.doubt.take().or(met.doubt);
+        None
     }
 
     /// A function that never runs again.
@@ -103,8 +121,7 @@ impl Change<'_, '_> {
             Phase::Main | Phase::Startup => "runs only at startup",
             Phase::FirstUse => "runs only once, at its first use",
         };
-        let mut variables = program.index().below(vec![function]);
-        variables.retain(|id| program.is_variable(*id));
+        let mut variables = program.variables_below(function);
         for exit in [Exit::Result, Exit::Argument(0, 0)] {
             if let Some(Holder::Variable(id)) =
                 Search::new(self.phases).of_exit(function, exit, Product::Object, 0)
@@ -182,10 +199,8 @@ impl Change<'_, '_> {
         };
         let (before, after) = (settings(self.old), settings(self.new));
         let (callee, _) = before.symmetric_difference(&after).next()?;
-        self.phases.of(self.old.function, Paths::Any).map(|_| Stale {
-            why: format!("has run at startup with other calls of {callee}"),
-            variables: BTreeSet::new(),
-        })
+        self.phases.of(self.old.function, Paths::Any)?;
+        Some(Stale::new(format!("has run at startup with other calls of {callee}")))
     }
 
     /// A variable that gets one constant from the old code and another from the new, for later calls to read.
@@ -202,13 +217,8 @@ impl Change<'_, '_> {
             let is_content = |source: &Source| matches!(source, Source::Content((read, _)) if *read == id);
             let decides = |user| {
                 let values = program.values(user);
-                values
-                    .tests
-                    .values()
-                    .chain(values.calls.values().map(|call| &call.pointer))
-                    .flatten()
-                    .chain(&values.returned)
-                    .any(is_content)
+                let tested = values.tests.values().chain(values.calls.values().map(|call| &call.pointer));
+                tested.flatten().chain(&values.returned).any(is_content)
             };
             self.phases.holder(id).filter(|_| !is_buffer && program.index().users(id).any(decides))
         })
@@ -217,10 +227,8 @@ impl Change<'_, '_> {
     /// A handler or table that a callee has stored, or any constant that it has stored for early code.
     fn registered(&self) -> Option<Holder> {
         let Version { program, function, .. } = self.old;
-        let mut now: Vec<(String, BTreeSet<Constant>)> = Vec::new();
-        for (site, call) in &self.new.values().calls {
-            now.push((self.new.callee(*site), self.new.passed(&call.arguments)));
-        }
+        let describe = |(at, call): (&Site, &Call)| (self.new.callee(*at), self.new.passed(&call.arguments));
+        let now: Vec<_> = self.new.values().calls.iter().map(describe).collect();
         program.values(function).calls.iter().find_map(|(site, call)| {
             let (callee, passed) = (self.old.callee(*site), self.old.passed(&call.arguments));
             if passed.is_empty()
@@ -312,19 +320,17 @@ impl Change<'_, '_> {
 
     /// The holder of an old default.
     fn kept_default(&self, before: &Outputs, after: &Outputs) -> Option<Holder> {
-        let Version { program, function, .. } = self.old;
-        let mut search = Search::for_default(self.phases);
+        let (function, mut search) = (self.old.function, Search::for_default(self.phases));
         defaults(before, after, self.new).into_iter().find_map(|(sink, offset)| match sink {
             Sink::Result => search.of_exit(function, Exit::Result, Product::Setting, 0),
             Sink::Argument(number) => {
                 search.of_exit(function, Exit::Argument(number, offset), Product::Object, 0)
             }
             Sink::Variable(_) => None,
-            Sink::Allocation => {
-                let graph = program.graph(function);
-                let mut sites = graph.calls.keys().filter(|site| program.allocates(function, **site));
-                sites.find_map(|site| search.of_allocation(function, *site, 0))
+            Sink::Allocation if before.contains_key(&(sink, Part::Offset(offset))) => {
+                search.of_allocations(function)
             }
+            Sink::Allocation => self.estimated(|| Search::for_default(self.phases).of_allocations(function)),
         })
     }
 
@@ -341,13 +347,9 @@ impl Change<'_, '_> {
                     || callbacks::runs_early(self.phases, function);
                 self.phases.holder(id).filter(|_| is_early)
             }
-            Sink::Allocation => {
-                let mut sites = values.calls.keys().filter(|site| program.allocates(function, **site));
-                sites.find_map(|site| search.of_allocation(function, *site, 0))
-            }
+            Sink::Allocation => search.of_allocations(function),
         });
-        let is_new =
-            |source: &Source| matches!(source, Source::Result(site) if program.allocates(function, *site));
+        let is_new = |own: &Source| matches!(own, Source::Result(at) if program.allocates(function, *at));
         if found.is_some() || !program.has_result(function) || values.returned.iter().any(is_new) {
             return found;
         }
@@ -368,26 +370,14 @@ pub(super) fn copied(phases: &Phases<'_, '_>, object: EntityId) -> Option<Stale>
             .filter(|store| store.value.iter().any(is_content))
             .map(|store| (store.site, Paths::Any));
         // A callee that only stores the address will see the new content.
-        let reads = |site, number, value: &Vec<Source>| {
-            value.iter().any(is_content)
-                || value.iter().any(is_address) && stored_by_call(program, user, site, number, 0).is_empty()
-        };
-        let calls = values.calls.iter().filter(|(site, call)| {
-            call.arguments.iter().enumerate().any(|(number, value)| reads(**site, number, value))
-        });
+        let is_read = |&(site, number): &_| stored_by_call(program, user, site, number, 0).is_empty();
+        let calls = values.passing(is_content).chain(values.passing(is_address).filter(is_read));
         let is_returned =
             values.returned.iter().any(is_content) && phases.of(user, Paths::All) > Some(Phase::Main);
-        let mut sites = stores.chain(calls.map(|(site, _)| (*site, Paths::All)));
-        (is_returned || sites.any(|(site, paths)| phases.at(user, site, paths) > Some(Phase::Main))).then(
-            || Stale {
-                why: format!("is read during the initialisation in {}", program.name(user)),
-                variables: program
-                    .index()
-                    .below(vec![user])
-                    .into_iter()
-                    .filter(|id| program.is_variable(*id))
-                    .collect(),
-            },
-        )
+        let mut sites = stores.chain(calls.map(|(site, _)| (site, Paths::All)));
+        (is_returned || sites.any(|(site, paths)| phases.at(user, site, paths) > Some(Phase::Main)))
+            .then_some(())?;
+        let why = format!("is read during the initialisation in {}", program.name(user));
+        Some(Stale { why, variables: program.variables_below(user) })
     })
 }

@@ -7,13 +7,11 @@ use rustc_hash::FxHashSet;
 use suture_change::control::Iteration;
 
 use super::calls::CallSite;
-
 use super::graph::Site;
 use super::library;
 use super::loops::{COPY_LEN, Kept, Round, is_argument, is_older};
 use super::program::Program;
 use super::values::Source;
-
 use crate::arch::{Access, Instruction, Op, Register};
 use crate::side::EntityId;
 
@@ -66,7 +64,6 @@ struct Walk<'a, 'd> {
     without: Vec<bool>,
     /// The branches that depend on the value.
     branches: Vec<Site>,
-
     /// Whether the value has reached an object of the caller.
     is_lent: Cell<bool>,
 }

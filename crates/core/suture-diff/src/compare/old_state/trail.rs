@@ -20,11 +20,21 @@ pub(super) struct Trail {
     pub(super) holders: BTreeSet<EntityId>,
     /// The first finding that concerns only those.
     pub(super) on_demand: Option<Stale>,
+    /// The first finding whose difference may be the compiler's work.
+    pub(super) suspected: Option<Stale>,
+    /// How many instructions they have passed over.
+    pub(super) visits: usize,
     /// The first reason why a value was not followed to its end, as a clause that follows the function's name.
     pub(super) doubt: Option<String>,
 }
 
 impl Trail {
+    /// A clause that follows the function's name.
+    pub(super) fn why_unknown(&self) -> Option<String> {
+        let long = |own: &Stale| format!("is too long to compare exactly, and {}", own.why);
+        self.suspected.as_ref().map(long).or_else(|| self.doubt.clone())
+    }
+
     /// Notes variables that these instructions of a function fill on demand.
     pub(super) fn watch(
         &mut self,

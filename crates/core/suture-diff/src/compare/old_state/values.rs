@@ -89,6 +89,15 @@ pub(super) struct Values {
     pub(super) stacks: Vec<Value>,
 }
 
+impl Values {
+    /// The calls that pass such a value, each with the number of that argument.
+    pub(super) fn passing(&self, is_it: impl Fn(&Source) -> bool) -> impl Iterator<Item = (Site, usize)> {
+        let all =
+            self.calls.iter().flat_map(|(site, call)| (0..).zip(&call.arguments).map(|own| (*site, own)));
+        all.filter_map(move |(site, (number, value))| value.iter().any(&is_it).then_some((site, number)))
+    }
+}
+
 impl Store {
     /// Whether the value depends on the one that it replaces, as that of a counter does.
     pub(super) fn is_update(&self) -> bool {

@@ -66,15 +66,12 @@ pub(super) fn unset(phases: &Phases<'_, '_>, pairs: &Pairs, variable: EntityId) 
             let stored = || {
                 values.stores.iter().filter(move |store| store.site == site).flat_map(|store| &store.value)
             };
-            let is_pointer = || {
-                stored()
-                    .any(|source| matches!(source, Source::Result(call) if program.allocates(*writer, *call)))
-            };
+            let is_new = |own: &Source| matches!(own, Source::Result(at) if program.allocates(*writer, *at));
             phases.at(*writer, site, Paths::All).is_some()
                 || is_store
                     && !stored().any(is_content)
                     && (phases.at(*writer, site, Paths::Any).is_some()
-                        || is_pointer() && !is_tested() && pairs.old_of(*writer).is_some())
+                        || stored().any(is_new) && !is_tested() && pairs.old_of(*writer).is_some())
                     && has_other_reader()
         })
     })?;
@@ -141,23 +138,17 @@ pub(super) fn replacing(
 
 /// Refuses a table whose elements move, if a callee may keep a pointer to one of them.
 pub(super) fn moved(program: &Program<'_, '_>, table: EntityId) -> Option<Refusal> {
-    let is_element = |value: &[Source]| {
-        value.iter().any(|source| matches!(source, Source::Address((id, _)) if *id == table))
-    };
+    let is_element = |source: &Source| matches!(source, Source::Address((id, _)) if *id == table);
+    let is_entry = |source: &Source| matches!(source, Source::Content((id, _)) if *id == table);
     let user = program.index().users(table).find(|user| {
-        program.values(*user).calls.iter().any(|(site, call)| {
-            let mut numbers = (0..call.arguments.len()).filter(|number| is_element(&call.arguments[*number]));
+        let values = program.values(*user);
+        values.passing(is_element).any(|(site, number)| {
             // A call through the table leaves its address in some register.
-            let dispatches = program.graph(*user).code[*site].index().is_some()
-                && call
-                    .pointer
-                    .iter()
-                    .any(|source| matches!(source, Source::Content((id, _)) if *id == table));
-            numbers.any(|number| {
-                let pointers = stored_by_call(program, *user, *site, number, 0);
-                pointers.iter().any(|pointer| !matches!(pointer, Source::Frame(_)))
-                    || !dispatches && Escape::new(program).of_argument(*user, *site, number, 0)
-            })
+            let dispatches = program.graph(*user).code[site].index().is_some()
+                && values.calls[&site].pointer.iter().any(is_entry);
+            let pointers = stored_by_call(program, *user, site, number, 0);
+            pointers.iter().any(|pointer| !matches!(pointer, Source::Frame(_)))
+                || !dispatches && Escape::new(program).of_argument(*user, site, number, 0)
         })
     })?;
     let message =
