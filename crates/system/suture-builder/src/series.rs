@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 pub use self::port::Commit;
 pub(crate) use self::port::Difference;
-pub use self::search::{Split, State, Trial, Verdict, closed_and_open};
+pub use self::search::{Objection, Split, State, Trial, Verdict, closed_and_open};
 use crate::error::BuildError;
 use crate::interrupt::Watch;
 use crate::{Stage, patch};
@@ -261,6 +261,11 @@ impl Series {
     /// The names of some.
     pub fn names(&self, part: &Part) -> Vec<String> {
         part.iter().map(|at| self.patches[*at].name.clone()).collect()
+    }
+
+    /// Whether a path from debug information names one of some `files` of the source.
+    pub fn is_among(path: &str, files: &BTreeSet<String>) -> bool {
+        search::is_among(path, files)
     }
 
     /// One diff with the changes of some patches. The same patches always give the same text.

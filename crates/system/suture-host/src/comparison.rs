@@ -22,6 +22,7 @@ use suture_elf::{Build, ElfError};
 use suture_go::GoBuild;
 
 pub use self::choices::{Choices, field_value};
+pub(crate) use self::compared::explained;
 pub use self::compared::{Compared, Settings};
 pub use self::data_choice::DataChoice;
 pub use self::type_choice::TypeChoice;

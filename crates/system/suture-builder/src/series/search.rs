@@ -1,7 +1,7 @@
 //! Gives the patches of a series to the search, and derives a verdict for each CVE. It has no I/O of its own.
 //!
-//! The patches of one CVE go in together or not at all. Those that a refusal points to are tried last, each
-//! alone. The others are tried together, and halved if that fails.
+//! The patches of one CVE go in together or not at all. All are tried together. Those that a refusal points to
+//! are left out, and if it points to none, the others are halved.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -24,15 +24,23 @@ pub enum Trial {
     },
     /// The program is the same.
     Same,
-    /// The comparison refuses it.
-    Refused {
-        /// Its first reason.
-        why: String,
-        /// The source file and the symbol of each refusal.
-        places: Vec<(String, String)>,
-    },
+    /// The comparison refuses it. There is at least one reason, and the most important comes first.
+    Refused(Vec<Objection>),
     /// The patches don't apply or compile without others.
     Unbuildable,
+}
+
+/// One reason why a build can't go live.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Objection {
+    /// The reason, for people.
+    pub why: String,
+    /// The source file that it concerns. Empty if that is unknown.
+    pub file: String,
+    /// The function, variable or type.
+    pub symbol: String,
+    /// The patches that are known to cause it. Otherwise the file and the symbol may show one.
+    pub causes: Part,
 }
 
 /// What becomes of one vulnerability.
@@ -112,15 +120,13 @@ pub(super) fn split<E>(
     let units = units(&series.patches, needs);
     let mut results = BTreeMap::from([(Part::new(), Trial::Same)]);
     // All ports together are still less than their update.
-    if !series.is_ported() || !matches!(whole, Trial::Refused { .. }) {
+    if !series.is_ported() || !matches!(whole, Trial::Refused(_)) {
         results.insert(series.whole(), whole.clone());
     }
     let mut tried = Trials { try_part, results, live: Part::new() };
     let mut search = Search::new((0..units.len()).map(|at| vec![at]).collect());
-    if let Trial::Refused { places, .. } = whole {
-        let suspects = suspects(&series.patches, places);
-        search.held = (0..units.len()).filter(|at| !units[*at].all.is_disjoint(&suspects)).collect();
-        tried.run(&mut search, &units)?;
+    if matches!(whole, Trial::Refused(_)) {
+        tried.run(&mut search, &series.patches, &units)?;
     } else {
         tried.live = series.whole();
     }
@@ -162,7 +168,8 @@ pub(super) fn split<E>(
             Trial::Live { changes_library: false, .. } => (State::Live, None),
             Trial::Live { .. } => (State::LiveInPart, None),
             Trial::Same => (State::NotInProgram, None),
-            Trial::Refused { why, .. } => {
+            Trial::Refused(objections) => {
+                let why = first(objections);
                 (State::NeedsRestart, Some(format!("{unknown}, and the whole update can't go live: {why}")))
             }
             Trial::Unbuildable => {
@@ -198,22 +205,26 @@ fn units(patches: &[Patch], needs: &[Part]) -> Vec<Unit> {
     units
 }
 
-/// The patches that refusals point to. A wrong guess costs builds, and changes no verdict.
-fn suspects(patches: &[Patch], places: &[(String, String)]) -> Part {
-    let of_place = |(file, symbol): &(String, String)| {
-        let name = symbol.rsplit([' ', ':']).next().unwrap_or_default();
-        let has_file = |patch: &Patch| is_among(file, &patch.files);
-        let has_name = |patch: &Patch| {
+fn first(objections: &[Objection]) -> &str {
+    objections.first().map_or("", |first| &first.why)
+}
+
+impl Objection {
+    /// Its known causes, or else the only patch of a `part` that changes its file, or that does so and names its symbol.
+    fn causes(&self, patches: &[Patch], part: &Part) -> Part {
+        let name = self.symbol.rsplit([' ', ':']).next().unwrap_or_default();
+        let has_name = |at: &usize| {
+            let text = String::from_utf8_lossy(&patches[*at].text);
             !name.is_empty()
-                && String::from_utf8_lossy(&patch.text)
-                    .split(|c: char| !c.is_alphanumeric() && c != '_')
-                    .any(|word| word == name)
+                && text.split(|c: char| !c.is_alphanumeric() && c != '_').any(|word| word == name)
         };
-        let score = |at: &usize| 2 * u8::from(has_name(&patches[*at])) + u8::from(has_file(&patches[*at]));
-        let best = (0..patches.len()).map(|at| score(&at)).max().unwrap_or(0).max(1);
-        (0..patches.len()).filter(|at| score(at) == best).collect::<Part>()
-    };
-    places.iter().flat_map(of_place).collect()
+        let mut near: Part =
+            part.iter().copied().filter(|at| is_among(&self.file, &patches[*at].files)).collect();
+        if near.len() > 1 {
+            near.retain(has_name);
+        }
+        if self.causes.is_empty() && near.len() == 1 { near } else { self.causes.clone() }
+    }
 }
 
 /// Debug information and patches name a file from different directories.
@@ -244,24 +255,40 @@ impl<E> Trials<'_, E> {
         Ok(self.results[part].clone())
     }
 
-    fn run(&mut self, search: &mut Search, units: &[Unit]) -> Result<(), E> {
+    fn run(&mut self, search: &mut Search, patches: &[Patch], units: &[Unit]) -> Result<(), E> {
         loop {
             while let Some(trial) = search.next(&mut |_| Ok(())) {
-                let refusal = match self.trial(&union(units, &trial))? {
-                    Trial::Live { .. } | Trial::Same => None,
-                    Trial::Refused { why, .. } => Some(Obstacle::Comparison.because(why)),
-                    Trial::Unbuildable => {
-                        Some(Obstacle::Build.because("it doesn't build without patches that can't go live"))
-                    }
+                let (part, untried) = (union(units, &trial), search.untried(&trial));
+                let failure = |suspects: &Set, refusal| Failure {
+                    suspects: suspects.iter().map(|at| (*at, Set::new())).collect(),
+                    refusal,
                 };
-                let suspects = search.untried(&trial).into_iter().map(|at| (at, Set::new())).collect();
-                search.report(&trial, Vec::from_iter(refusal.map(|refusal| Failure { suspects, refusal })));
+                let mut failures = Vec::new();
+                match self.trial(&part)? {
+                    Trial::Live { .. } | Trial::Same => {}
+                    Trial::Refused(objections) => {
+                        let passed = union(units, search.accepted());
+                        for objection in &objections {
+                            let causes = &objection.causes(patches, &part) - &passed;
+                            let with_one = untried.iter().filter(|at| !units[**at].all.is_disjoint(&causes));
+                            let refusal = Obstacle::Comparison.because(&objection.why);
+                            failures.extend(with_one.map(|at| failure(&[*at].into(), refusal.clone())));
+                        }
+                        if failures.is_empty() {
+                            failures
+                                .push(failure(&untried, Obstacle::Comparison.because(first(&objections))));
+                        }
+                    }
+                    Trial::Unbuildable => {
+                        let why = "it doesn't build without patches that can't go live";
+                        failures.push(failure(&untried, Obstacle::Build.because(why)));
+                    }
+                }
+                search.report(&trial, failures);
             }
             let accepted = search.accepted().clone();
             // One that didn't compile may have lacked a patch that has come in since, or that comes only with it.
-            if search.held.pop_first().is_none()
-                && search.retry(&accepted, &|obstacle| *obstacle == Obstacle::Build).is_empty()
-            {
+            if search.retry(&accepted, &|obstacle| *obstacle == Obstacle::Build).is_empty() {
                 self.live = union(units, &accepted);
                 return Ok(());
             }
@@ -315,14 +342,14 @@ mod tests {
                 files: part.iter().map(|at| format!("/build/{at}.c")).collect(),
                 changes_library: false,
             },
-            bad => Trial::Refused {
-                why: format!("{bad:?}"),
-                places: bad
-                    .iter()
-                    .filter(|_| is_named)
-                    .map(|at| (format!("{at}.c"), String::new()))
-                    .collect(),
-            },
+            bad => {
+                let objection = |at| Objection {
+                    why: format!("[{at}]"),
+                    file: if is_named { format!("{at}.c") } else { String::new() },
+                    ..Objection::default()
+                };
+                Trial::Refused(bad.into_iter().map(objection).collect())
+            }
         };
         let (needs, mut builds): (Vec<Part>, _) =
             ((0..series.patches.len()).map(|at| [at].into()).collect(), 1);
@@ -343,7 +370,29 @@ mod tests {
             for at in &bad {
                 assert_eq!(split.verdicts[*at].why, Some(format!("[{at}]")));
             }
-            assert!(bad.len() != 1 || builds <= if is_named { 2 } else { 7 }, "{bad:?}: {builds}");
+            assert!(if is_named { builds <= 2 } else { bad.len() != 1 || builds <= 7 }, "{bad:?}: {builds}");
+        }
+    }
+
+    #[test]
+    fn a_refusal_points_to_a_patch_only_if_no_other_fits() {
+        let patch = |file: &str, text: &str| Patch {
+            files: [file.to_owned()].into(),
+            text: text.into(),
+            ..Patch::default()
+        };
+        let patches =
+            [patch("a.c", "parse()"), patch("a.c", "parse_more(), send()"), patch("b.c", "send(), wait()")];
+        let causes = |file: &str, symbol: &str, part: &[usize]| {
+            let objection =
+                Objection { file: file.to_owned(), symbol: symbol.to_owned(), ..Objection::default() };
+            Vec::from_iter(objection.causes(&patches, &part.iter().copied().collect()))
+        };
+        assert_eq!(causes("../a.c", "parse", &[0, 1, 2]), [0]);
+        assert_eq!(causes("a.c", "Peer::send", &[0, 1, 2]), [1]);
+        assert_eq!(causes("a.c", "wait", &[1, 2]), [1]);
+        for (file, symbol) in [("a.c", "wait"), ("a.c", ""), ("c.c", "parse"), ("", "parse")] {
+            assert_eq!(causes(file, symbol, &[0, 1, 2]), [0; 0], "{file} {symbol}");
         }
     }
 

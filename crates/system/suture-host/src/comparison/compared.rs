@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use suture_builder::{Provenance, Record};
 use suture_delta::format;
-use suture_delta::refusal::RefusalCode;
+use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_delta::report::{AlreadyRun, Report};
 
 use super::{BuildFile, Choices, compare, options, own_marks, written};
@@ -74,14 +74,19 @@ impl Compared {
     pub fn refusal(&self) -> Option<String> {
         let first =
             self.report.refusals.iter().min_by_key(|refusal| refusal.code == RefusalCode::NoDifference)?;
-        Some(match first.symbol.as_str() {
-            "" => first.message.clone(),
-            symbol => format!("`{symbol}`: {}", first.message),
-        })
+        Some(explained(first))
     }
 
     /// The symbols of the functions that the delta replaces.
     pub fn replaced(&self) -> impl Iterator<Item = &String> {
         self.report.changed.iter().map(|function| &function.symbol)
+    }
+}
+
+/// The message of a refusal, after its symbol.
+pub(crate) fn explained(refusal: &Refusal) -> String {
+    match refusal.symbol.as_str() {
+        "" => refusal.message.clone(),
+        symbol => format!("`{symbol}`: {}", refusal.message),
     }
 }

@@ -18,14 +18,33 @@ use crate::comparison::{BuildFile, Compared, Settings};
 /// The builds with a fix, and their comparison.
 pub(super) type Sample<'a> = (&'a Pair, &'a Report);
 
-/// The functions that differ, each with its source file if that is known. `built` is `None` if it changes nothing.
+/// A function that a part reaches, and that the whole update has in another form.
+pub(super) struct Difference {
+    pub(super) function: String,
+    /// Empty if it is unknown.
+    pub(super) file: String,
+    /// The ports that are known to reach it.
+    pub(super) ports: Part,
+}
+
+/// `built` is `None` if it changes nothing. `needs` has the files that some ports take whole.
 pub(super) fn differences(
     artifact: &Path,
     (series, part): (&Series, &Part),
+    needs: &BTreeMap<usize, BTreeSet<String>>,
     built: Option<Sample<'_>>,
     whole: Sample<'_>,
-) -> Result<BTreeMap<String, String>, Failure> {
-    let owned = |(name, file): (&str, &str)| (name.to_owned(), file.to_owned());
+) -> Result<Vec<Difference>, Failure> {
+    let changes = |port: usize, file: &str| {
+        !series.lines(&[port].into(), file).is_empty()
+            || needs.get(&port).is_some_and(|own| Series::is_among(file, own))
+    };
+    let difference = |(function, file): (&str, &str), reaches: &dyn Fn(usize) -> bool| Difference {
+        function: function.to_owned(),
+        file: file.to_owned(),
+        ports: part.iter().copied().filter(|port| reaches(*port)).collect(),
+    };
+    let owned = |place: (&str, &str)| difference(place, &|port| changes(port, place.1));
     // A fix has no effect if it lacks the change of a function that the compiler inlines.
     let Some((built, report)) = built else {
         return Ok(affected(whole.1)
@@ -34,7 +53,7 @@ pub(super) fn differences(
             .collect());
     };
     if built.new == whole.0.new {
-        return Ok(BTreeMap::new());
+        return Ok(Vec::new());
     }
     let [old, new] = [&built.new, &whole.0.new].map(|content| BuildFile { path: artifact, content });
     let rest = Compared::of(&old, &new, &Settings::default(), None)?;
@@ -47,10 +66,24 @@ pub(super) fn differences(
     }
     let parsed =
         Build::parse(&built.new).map_err(|error| Failure::unexpected("a build can't be read").why(&error))?;
-    let called =
-        CallGraph::new(&parsed, suture_diff::calls::scan).called_from(&|name| starts.contains(stem(name)));
-    let reached: BTreeSet<_> = called.iter().map(|name| stem(name)).chain(starts.iter().copied()).collect();
-    Ok(affected(&rest.report).filter(|(name, _)| reached.contains(stem(name))).map(owned).collect())
+    let graph = CallGraph::new(&parsed, suture_diff::calls::scan);
+    let reached_from = |starts: &BTreeSet<&str>| -> BTreeSet<String> {
+        let called = graph.called_from(&|name| starts.contains(stem(name)));
+        called.iter().map(|name| stem(name)).chain(starts.iter().copied()).map(str::to_owned).collect()
+    };
+    let of_port = |port: &usize| {
+        let own = affected(report)
+            .chain(affected(whole.1))
+            .filter(|(name, file)| starts.contains(stem(name)) && changes(*port, file));
+        (*port, reached_from(&own.map(|(name, _)| stem(name)).collect()))
+    };
+    let (reached, by_port): (_, BTreeMap<_, _>) = (reached_from(&starts), part.iter().map(of_port).collect());
+    let differing: BTreeMap<_, _> =
+        affected(&rest.report).filter(|(name, _)| reached.contains(stem(name))).collect();
+    Ok(differing
+        .into_iter()
+        .map(|place| difference(place, &|port| by_port[&port].contains(stem(place.0))))
+        .collect())
 }
 
 /// For each line of a part, the last function before it that the whole update changes.

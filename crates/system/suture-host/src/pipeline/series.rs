@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use suture_builder::series::{Part, Series, Trial};
+use suture_builder::series::{Objection, Part, Series, Trial};
 use suture_builder::{BuildError, PackageError, PackageFile, Pair};
+use suture_delta::refusal::RefusalCode;
 use suture_text::page::listed;
 
+use super::confirm::Difference;
 use super::{Built, Observer, Split, compare, confirm};
 use crate::Failure;
 use crate::builds::failure;
-use crate::comparison::{Compared, Settings};
+use crate::comparison::{Compared, Settings, explained};
 
 /// Each costs a build, and a port that needs more is close to the whole update.
 const WIDENINGS_MAX: usize = 4;
@@ -40,6 +42,7 @@ impl Job<'_> {
             build,
             observer,
             live: BTreeMap::new(),
+            needs: BTreeMap::new(),
             builds: 1,
         };
         let split = series.split(&needs, &trial(&pair, &whole), &mut |part| parts.try_part(part))?;
@@ -64,42 +67,55 @@ struct Parts<'a> {
     observer: &'a mut dyn Observer,
     /// The builds, the diff and the comparison of each part that can go live.
     live: BTreeMap<Part, (Pair, Vec<u8>, Compared)>,
+    /// For each port, the files that it has been found to need whole.
+    needs: BTreeMap<usize, BTreeSet<String>>,
     builds: usize,
 }
 
 impl Parts<'_> {
     /// A port that doesn't compile, or that the whole update doesn't confirm, takes more and more of its files whole.
     fn try_part(&mut self, part: &Part) -> Result<Trial, Failure> {
-        let (series, mut files) = (self.job.series, BTreeSet::new());
-        let mut result = self.attempt(part, &files)?;
+        let series = self.job.series;
+        let mut files = part.iter().filter_map(|at| self.needs.get(at)).flatten().cloned().collect();
+        let (mut trial, mut differing) = self.attempt(part, &files)?;
         for _ in 0..WIDENINGS_MAX {
-            let places = match &result {
-                (Trial::Unbuildable, _) if series.is_ported() => None,
-                (_, places) if !places.is_empty() => Some(places),
-                _ => break,
+            let places: BTreeSet<_> = differing.iter().map(|own| own.file.clone()).collect();
+            if places.is_empty() && !(trial == Trial::Unbuildable && series.is_ported()) {
+                break;
+            }
+            let Some(more) = series.widened(part, &files, Some(&places).filter(|own| !own.is_empty())) else {
+                break;
             };
-            let Some(more) = series.widened(part, &files, places) else { break };
-            files = more;
-            result = self.attempt(part, &files)?;
-        }
-        Ok(match result {
-            (Trial::Refused { why, places }, lacking) if lacking.is_empty() && !files.is_empty() => {
-                let files = listed(&Vec::from_iter(files), 3);
-                Trial::Refused {
-                    why: format!("with the update's other changes in {files}, which it needs: {why}"),
-                    places,
+            for Difference { file, ports, .. } in &differing {
+                let meant = more.iter().filter(|own| Series::is_among(file, &[(*own).clone()].into()));
+                for (port, file) in meant.flat_map(|file| ports.iter().map(move |port| (port, file))) {
+                    self.needs.entry(*port).or_default().insert(file.clone());
                 }
             }
-            (trial, _) => trial,
-        })
+            files = more;
+            (trial, differing) = self.attempt(part, &files)?;
+        }
+        if let (Trial::Refused(objections), true) = (&mut trial, differing.is_empty() && !files.is_empty()) {
+            for Objection { why, file, causes, .. } in objections {
+                let has_it = |at: &&usize| self.needs.get(at).is_some_and(|own| Series::is_among(file, own));
+                *causes = part.iter().filter(has_it).copied().collect();
+                let needed =
+                    if causes.is_empty() { Vec::from_iter(files.clone()) } else { vec![plain(file)] };
+                *why = format!(
+                    "with the update's other changes in {}, which it needs: {why}",
+                    listed(&needed, 3)
+                );
+            }
+        }
+        Ok(trial)
     }
 
-    /// Builds a part with some whole `files`. Also returns the source files in which it lacks changes that it reaches.
+    /// Builds a part with some whole `files`. Also returns the changes that it reaches and lacks.
     fn attempt(
         &mut self,
         part: &Part,
         files: &BTreeSet<String>,
-    ) -> Result<(Trial, BTreeSet<String>), Failure> {
+    ) -> Result<(Trial, Vec<Difference>), Failure> {
         let Job { series, artifact, settings, .. } = self.job;
         self.builds += 1;
         let names =
@@ -111,51 +127,73 @@ impl Parts<'_> {
                 None
             }
             Err(BuildError::PatchDoesNotApply { .. } | BuildError::CommandFailed { .. }) => {
-                return Ok((Trial::Unbuildable, BTreeSet::new()));
+                return Ok((Trial::Unbuildable, Vec::new()));
             }
             Err(error) => return Err(failure(&error)),
         };
         let trial = built.as_ref().map_or(Trial::Same, |(compared, pair, _)| trial(pair, compared));
-        let differing = if series.is_ported() && !matches!(trial, Trial::Refused { .. }) {
+        let differing = if series.is_ported() && !matches!(trial, Trial::Refused(_)) {
             let sample = built
                 .as_ref()
                 .filter(|_| trial != Trial::Same)
                 .map(|(compared, pair, _)| (pair, &compared.report));
-            confirm::differences(artifact, (series, part), sample, self.whole)?
+            confirm::differences(artifact, (series, part), &self.needs, sample, self.whole)?
         } else {
-            BTreeMap::new()
+            Vec::new()
         };
         if !differing.is_empty() {
-            let names = listed(&differing.keys().cloned().collect::<Vec<_>>(), 3);
-            let why = format!("the backport can't be confirmed: it differs from the update in {names}");
-            return Ok((Trial::Refused { why, places: Vec::new() }, differing.into_values().collect()));
+            return Ok((Trial::Refused(unconfirmed(part, &differing)), differing));
         }
         if let (Trial::Live { .. }, Some((compared, pair, fix))) = (&trial, built) {
             self.live.insert(part.clone(), (pair, fix, compared));
         }
-        Ok((trial, BTreeSet::new()))
+        Ok((trial, Vec::new()))
     }
+}
+
+fn plain(path: &str) -> String {
+    path.rsplit("../").next().unwrap_or(path).trim_start_matches("./").to_owned()
+}
+
+/// One objection for all differences, and one for each port that reaches some.
+fn unconfirmed(part: &Part, differing: &[Difference]) -> Vec<Objection> {
+    let objection = |causes: Part| {
+        let own = differing.iter().filter(|own| own.ports.is_superset(&causes));
+        let names: Vec<_> = own.map(|own| own.function.clone()).collect();
+        let why =
+            format!("the backport can't be confirmed: it differs from the update in {}", listed(&names, 3));
+        (!names.is_empty()).then(|| Objection { why, causes, ..Objection::default() })
+    };
+    [Part::new()].into_iter().chain(part.iter().map(|port| [*port].into())).filter_map(objection).collect()
 }
 
 /// What a build with some patches of a series shows about them.
 fn trial(pair: &Pair, compared: &Compared) -> Trial {
     let report = &compared.report;
+    let objection = |why, file: &str, symbol: &str| Objection {
+        why,
+        file: file.to_owned(),
+        symbol: symbol.to_owned(),
+        causes: Part::new(),
+    };
     // With such a fix in the patch, no other would count as protecting either.
-    if let Some(why) = compared.old_state() {
-        let has_run = |name: &String| report.already_run.iter().any(|code| code.function == *name);
-        let functions = report.changed.iter().filter(|function| has_run(&function.name));
-        let places = functions.map(|function| (function.file.clone(), function.name.clone()));
-        return Trial::Refused { why, places: places.collect() };
-    }
-    let Some(why) = compared.refusal() else {
+    let has_run = report.already_run.iter().map(|code| {
+        let changed = report.changed.iter().find(|function| function.name == code.function);
+        objection(code.warning(), changed.map_or("", |function| &function.file), &code.function)
+    });
+    let mut refusals = Vec::from_iter(&report.refusals);
+    refusals.sort_by_key(|refusal| refusal.code == RefusalCode::NoDifference);
+    let refusals =
+        refusals.into_iter().map(|refusal| objection(explained(refusal), &refusal.file, &refusal.symbol));
+    let objections: Vec<_> = refusals.chain(has_run).collect();
+    if compared.changes_nothing() {
+        Trial::Same
+    } else if objections.is_empty() {
         let mut others = pair.provenance.package.iter().flat_map(|package| &package.also_changed);
         let changed = report.changed.iter().map(|function| &function.file);
         let files = changed.chain(report.new.iter().map(|function| &function.file)).cloned().collect();
-        return Trial::Live { files, changes_library: others.any(PackageFile::is_library) };
-    };
-    if compared.changes_nothing() {
-        return Trial::Same;
+        Trial::Live { files, changes_library: others.any(PackageFile::is_library) }
+    } else {
+        Trial::Refused(objections)
     }
-    let places = report.refusals.iter().map(|refusal| (refusal.file.clone(), refusal.symbol.clone()));
-    Trial::Refused { why, places: places.collect() }
 }

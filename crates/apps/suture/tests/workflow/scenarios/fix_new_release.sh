@@ -30,6 +30,8 @@ echo 'const char *helper(int is_strict) { return "open"; }' | commit helper.c
   printf 'volatile int flag;\nstatic const char *level(int is_strict) { return "open"; }\n\n\n\n\n\n\n\n' && function_of before '"old"'
   printf 'static const char *picked(void) { return flag ? "" : level(0); }\n\n\n' && function_of after 'picked()'
 } | commit levels.c
+echo 'struct tally { long used; } tally; const char *count(int step) { return (tally.used += step) < 0 ? "" : "open"; }' | commit tally.c
+{ echo 'const char *count(int);' && function_of counted 'count(1)'; } | commit counted.c
 git -C upstream tag REL_1_0
 UPSTREAM=upstream c_package 1.0-1 vulnerable 'First release.'
 
@@ -45,8 +47,11 @@ inlined=$(change 'Be stricter' modes.c 's/mode(0)/mode(1)/')
 # This one is inlined too, but also changes the function before that.
 change 'Add a strict level' levels.c 's/"open"/is_strict ? "closed" : "open"/' > /dev/null
 change 'Fix CVE-2099-0007' levels.c 's/level(0)/level(1)/; s/"old"/"new"/' > /dev/null
+# This one reaches a change that can't go live, and must not take the others with it.
+change 'Add a limit' tally.c 's/long used/long limit, used/' > /dev/null
+change 'Fix CVE-2099-0008' counted.c 's/count(1)/count(1) ? "closed" : ""/' > /dev/null
 change 'Fix CVE-2099-0002' checks.c '/named/s/open/closed/' > /dev/null
-UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5,6,7}.'
+UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5,6,7,8}.'
 publish release 1.0-1/*
 publish security 1.1-1/*
 cache_base_system
@@ -78,8 +83,9 @@ prints "can't be fetched"
 omits 'building the package'
 git -C upstream config --unset uploadpackfilter.tree.allow
 exits 3 suture fix cserver --yes --probation 1s --json
-states patched patched open open patched open patched
+states patched patched open open patched open patched open
 json '[.updates[].fates[].why // empty] | (.[0] | contains("names its fix")) and (.[1] | contains("state"))'
+json '.updates[0].fates["CVE-2099-0008"].why | startswith("with the update'\''s other changes in tally.c, which it needs: `tally`")'
 answers 'closed closed open open closed old closed'
 exits 0 suture fix --undo --yes
 answers 'open open open open open old open'
