@@ -142,6 +142,11 @@ pub struct ChangedFunction {
     pub why: String,
 }
 
+impl ChangedFunction {
+    /// The part that differs in a function which behaves as before.
+    pub const PADDING: &str = "only its padding";
+}
+
 /// A changed function whose results outlive its call.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlreadyRun {

@@ -7,6 +7,7 @@ mod extent;
 mod interposition;
 mod loads;
 mod order;
+mod padding;
 mod start;
 
 use std::cell::{Cell, RefCell};
@@ -14,6 +15,7 @@ use std::collections::BTreeSet;
 
 use iced_x86::{Decoder, DecoderOptions, Mnemonic};
 use rustc_hash::FxHashMap;
+use suture_delta::report::ChangedFunction;
 use suture_elf::debug::DebugInfo;
 use suture_elf::frames::Pointer;
 use suture_elf::{Import, Slot};
@@ -94,6 +96,9 @@ impl<'a, 'b, 'd> Same<'a, 'b, 'd> {
     /// which may call other helpers. The old one is still right if any new copy is equal to it.
     pub(crate) fn change(&self, old: EntityId, new: EntityId) -> Option<&'static str> {
         let (why, partner) = (self.code_difference(old, new)?, self.new.entity(new));
+        if why == "code" && self.differ_in_padding(old, new) {
+            return Some(ChangedFunction::PADDING);
+        }
         let mut copies = (0..).zip(&self.new.entities).filter(|(id, own)| {
             own.size == partner.size && *id != new && names::same_linkage(own.name, partner.name)
         });

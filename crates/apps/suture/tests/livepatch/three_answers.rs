@@ -163,3 +163,15 @@ fn a_long_function_still_cannot_outgrow_live_allocations() {
     let refused = Pair::build("c/long.c", "gcc -O2 -DGROWN").try_diff(&[]);
     assert_eq!(crate::statics::codes(&refused), ["data-resized make"]);
 }
+
+#[test]
+fn startup_code_with_other_padding_is_no_old_state() {
+    let pair = Pair::build("c/padding.c", "gcc -O2");
+    let report = pair.diff();
+    let changed = report["changed"].as_array().unwrap().iter().map(|own| [&own["name"], &own["why"]]);
+    assert_eq!(Vec::from_iter(changed), [["check", "code"], ["start", "only its padding"], ["skip", "code"]]);
+    let mut target = pair.start();
+    assert_eq!(target.ask("100").trim(), "100 2 64");
+    assert_eq!(pair.operate(&["apply"], &target, &[]).exit, Some(0));
+    assert_eq!(target.ask("100"), "-1 1 64");
+}

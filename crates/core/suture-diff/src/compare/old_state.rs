@@ -44,7 +44,7 @@ use std::collections::BTreeSet;
 
 use suture_delta::old_state::doubt_note;
 use suture_delta::refusal::{Refusal, RefusalCode};
-use suture_delta::report::AlreadyRun;
+use suture_delta::report::{AlreadyRun, ChangedFunction};
 use suture_text::page::listed;
 
 use super::never_returns::Lasting;
@@ -61,7 +61,8 @@ use repairs::{Hooks, may_repair};
 use results::{Change, Stale};
 use trail::Trail;
 
-/// Why an unchanged function is replaced.
+/// Why functions that behave as before are replaced.
+const UNEDITED: [&str; 2] = [super::transient::OWNS, ChangedFunction::PADDING];
 const BETWEEN: &str = "it calls functions that must change together";
 
 #[derive(Default)]
@@ -105,8 +106,7 @@ pub(super) fn compare(
         old: Version { program: &old, function: *before, to_old: &Some },
         new: Version { program: &new, function: *after, to_old: &to_old },
     };
-    let edits: Vec<_> =
-        changed.iter().filter(|(.., why)| *why != super::transient::OWNS).map(versions).collect();
+    let edits: Vec<_> = changed.iter().filter(|(.., why)| !UNEDITED.contains(why)).map(versions).collect();
     let hooks = Hooks::of(same, &new, changed);
     let hooked = &hooks.applied;
     let touched: BTreeSet<_> = hooked.iter().filter_map(|id| to_old(*id)).collect();

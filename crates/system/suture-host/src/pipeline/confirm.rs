@@ -146,7 +146,8 @@ fn inlining<'r>((series, part): (&Series, &Part), (pair, whole): Sample<'r>) -> 
 /// The functions that behave differently, with their source files.
 fn affected(report: &Report) -> impl Iterator<Item = (&str, &str)> {
     let readers = report.readers.iter().flat_map(|own| &own.functions).map(|name| (name.as_str(), ""));
-    readers.chain(report.changed.iter().map(|function| (function.name.as_str(), function.file.as_str())))
+    let changed = report.changed.iter().filter(|function| function.why != ChangedFunction::PADDING);
+    readers.chain(changed.map(|function| (function.name.as_str(), function.file.as_str())))
 }
 
 /// The name without the suffix of a compiler's clone, which may differ between builds.
