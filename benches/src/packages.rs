@@ -15,7 +15,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
-use suture_builder::series::{Part, Split, State, Trial};
+use suture_builder::series::{Objection, Part, Split, State, Trial};
 use suture_builder::{BuildError, Fix, Origins, PackageError, PackageFile, PackageOrder, Pair};
 
 use crate::Failure;
@@ -166,15 +166,16 @@ impl Builds<'_> {
         let all =
             |key: &'static str| reports.iter().filter_map(move |report| report[key].as_array()).flatten();
         let refusals: Vec<_> = all("refusals").filter(|refusal| refusal["code"] != "no-difference").collect();
-        let place =
-            |refusal: &&Value| (text(&refusal["file"]).to_owned(), text(&refusal["symbol"]).to_owned());
+        let objection = |own: &&Value| Objection {
+            why: format!("`{}`, {}", text(&own["code"]), text(&own["symbol"])),
+            file: text(&own["file"]).to_owned(),
+            symbol: text(&own["symbol"]).to_owned(),
+            ..Objection::default()
+        };
         let files: BTreeSet<_> =
             all("changed").chain(all("new")).map(|function| text(&function["file"]).to_owned()).collect();
         Ok(match refusals.first() {
-            Some(first) => Trial::Refused {
-                why: format!("`{}`, {}", text(&first["code"]), text(&first["symbol"])),
-                places: refusals.iter().map(place).collect(),
-            },
+            Some(_) => Trial::Refused(refusals.iter().map(objection).collect()),
             None if reports.iter().all(|report| report["verdict"] != "hot") => Trial::Same,
             None => Trial::Live { files, changes_library: false },
         })

@@ -1,7 +1,7 @@
 //! Gives the patches of a series to the search, and derives a verdict for each CVE. It has no I/O of its own.
 //!
 //! The patches of one CVE go in together or not at all. All are tried together. Those that a refusal points to
-//! are left out, and if it points to none, the others are halved.
+//! are halved until one is left. If it points to none, all are suspects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -120,17 +120,18 @@ pub(super) fn split<E>(
     let units = units(&series.patches, needs);
     let mut results = BTreeMap::from([(Part::new(), Trial::Same)]);
     // All ports together are still less than their update.
-    if !series.is_ported() || !matches!(whole, Trial::Refused(_)) {
+    if !series.is_ported() {
         results.insert(series.whole(), whole.clone());
     }
     let mut tried = Trials { try_part, results, live: Part::new() };
     let mut search = Search::new((0..units.len()).map(|at| vec![at]).collect());
-    if matches!(whole, Trial::Refused(_)) {
+    let found = if matches!(whole, Trial::Refused(_)) {
         tried.run(&mut search, &series.patches, &units)?;
+        tried.trial(&tried.live.clone())?
     } else {
         tried.live = series.whole();
-    }
-    let found = tried.trial(&tried.live.clone())?;
+        whole.clone()
+    };
     let absent = tried.absent(series, &units, &found)?;
     let mut verdicts = Vec::new();
     for (at, unit) in units.iter().enumerate() {
@@ -210,20 +211,17 @@ fn first(objections: &[Objection]) -> &str {
 }
 
 impl Objection {
-    /// Its known causes, or else the only patch of a `part` that changes its file, or that does so and names its symbol.
-    fn causes(&self, patches: &[Patch], part: &Part) -> Part {
+    /// The patches of a `part` that change its file. Those among them that name its symbol, if any do.
+    fn suspects(&self, patches: &[Patch], part: &Part) -> Part {
         let name = self.symbol.rsplit([' ', ':']).next().unwrap_or_default();
         let has_name = |at: &usize| {
             let text = String::from_utf8_lossy(&patches[*at].text);
             !name.is_empty()
                 && text.split(|c: char| !c.is_alphanumeric() && c != '_').any(|word| word == name)
         };
-        let mut near: Part =
+        let near: Part =
             part.iter().copied().filter(|at| is_among(&self.file, &patches[*at].files)).collect();
-        if near.len() > 1 {
-            near.retain(has_name);
-        }
-        if self.causes.is_empty() && near.len() == 1 { near } else { self.causes.clone() }
+        if near.iter().any(has_name) { near.into_iter().filter(has_name).collect() } else { near }
     }
 }
 
@@ -267,12 +265,28 @@ impl<E> Trials<'_, E> {
                 match self.trial(&part)? {
                     Trial::Live { .. } | Trial::Same => {}
                     Trial::Refused(objections) => {
-                        let passed = union(units, search.accepted());
+                        let added = &part - &union(units, search.accepted());
+                        let with = |some: &Part| -> Set {
+                            let some = some & &added;
+                            untried.iter().copied().filter(|at| !units[*at].all.is_disjoint(&some)).collect()
+                        };
                         for objection in &objections {
-                            let causes = &objection.causes(patches, &part) - &passed;
-                            let with_one = untried.iter().filter(|at| !units[**at].all.is_disjoint(&causes));
+                            let suspects = objection.suspects(patches, &part);
+                            // All users of a certain cause fail, but only one of several suspects need do so.
+                            let groups = match (objection.causes.is_empty(), suspects.len()) {
+                                (true, 2..) => vec![with(&suspects)],
+                                (is_open, _) => {
+                                    let causes = if is_open { &suspects } else { &objection.causes };
+                                    with(causes).into_iter().map(|at| [at].into()).collect()
+                                }
+                            };
                             let refusal = Obstacle::Comparison.because(&objection.why);
-                            failures.extend(with_one.map(|at| failure(&[*at].into(), refusal.clone())));
+                            failures.extend(
+                                groups
+                                    .iter()
+                                    .filter(|own| !own.is_empty())
+                                    .map(|own| failure(own, refusal.clone())),
+                            );
                         }
                         if failures.is_empty() {
                             failures
@@ -375,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_points_to_a_patch_only_if_no_other_fits() {
+    fn a_refusal_points_to_the_patches_of_its_file_and_its_symbol() {
         let patch = |file: &str, text: &str| Patch {
             files: [file.to_owned()].into(),
             text: text.into(),
@@ -386,13 +400,27 @@ mod tests {
         let causes = |file: &str, symbol: &str, part: &[usize]| {
             let objection =
                 Objection { file: file.to_owned(), symbol: symbol.to_owned(), ..Objection::default() };
-            Vec::from_iter(objection.causes(&patches, &part.iter().copied().collect()))
+            Vec::from_iter(objection.suspects(&patches, &part.iter().copied().collect()))
         };
         assert_eq!(causes("../a.c", "parse", &[0, 1, 2]), [0]);
         assert_eq!(causes("a.c", "Peer::send", &[0, 1, 2]), [1]);
         assert_eq!(causes("a.c", "wait", &[1, 2]), [1]);
-        for (file, symbol) in [("a.c", "wait"), ("a.c", ""), ("c.c", "parse"), ("", "parse")] {
+        assert_eq!([causes("a.c", "wait", &[0, 1, 2]), causes("a.c", "", &[0, 1, 2])], [[0, 1]; 2]);
+        for (file, symbol) in [("c.c", "parse"), ("", "parse")] {
             assert_eq!(causes(file, symbol, &[0, 1, 2]), [0; 0], "{file} {symbol}");
+        }
+    }
+
+    #[test]
+    fn only_the_patches_of_a_refused_file_are_halved() {
+        let mut series = series(&Vec::from_iter(0..16));
+        for (bad, other) in [(3, 11), (11, 3)] {
+            for at in [bad, other] {
+                series.patches[at].files = [format!("{bad}.c")].into();
+            }
+            let (split, builds) = search(&series, &[bad].into(), &[], true);
+            assert_eq!(split.live, Some(&series.whole() - &[bad].into()));
+            assert!(builds <= 4, "{builds}");
         }
     }
 

@@ -45,9 +45,12 @@ impl Job<'_> {
             needs: BTreeMap::new(),
             builds: 1,
         };
-        let split = series.split(&needs, &trial(&pair, &whole), &mut |part| parts.try_part(part))?;
+        let first = trial(&pair, &whole);
+        let split = series.split(&needs, &first, &mut |part| parts.try_part(part))?;
         let Parts { live: mut parts, builds, .. } = parts;
-        let live = split.live.and_then(|live| parts.remove(&live));
+        // An update that can go live is taken whole, even if all its ports were built too.
+        let live =
+            split.live.filter(|_| matches!(first, Trial::Refused(_))).and_then(|live| parts.remove(&live));
         let (pair, fix, part) =
             live.map_or((pair, fix, None), |(pair, fix, part)| (pair, Some(fix), Some(part)));
         observer.builds(&pair)?;
