@@ -35,7 +35,9 @@ describe() {
     dropbear) packages=(dropbear-bin) start=(dropbear -F -E -R -p "127.0.0.1:$port") ;;
     pound)
       packages=(pound) start=(pound -e -F -f pound.cfg -p pound.pid)
-      printf '%s\n' ListenHTTP 'Address 127.0.0.1' "Port $port" Service Backend 'Address 127.0.0.1' "Port $((port + 1))" End End End > pound.cfg
+      echo admin:secret > users
+      printf '%s\n' ListenHTTP 'Address 127.0.0.1' "Port $port" Service "Not BasicAuth \"$PWD/users\"" 'Error 401' End \
+        Service Backend 'Address 127.0.0.1' "Port $((port + 1))" End End End > pound.cfg
       ;;
     pgbouncer)
       packages=(pgbouncer) start=(pgbouncer -u nobody pgbouncer.ini)
@@ -56,7 +58,9 @@ describe() {
     nginx)
       packages=(nginx) start=(nginx -p "$PWD" -c nginx.conf)
       echo "daemon off; pid nginx.pid; error_log stderr; events {} http { access_log off; server { listen 127.0.0.1:$port; return 200; }" \
-        "server { listen 127.0.0.1:$((port + 1)); http2 on; location /status { stub_status; } } }" > nginx.conf
+        "server { listen 127.0.0.1:$((port + 1)); http2 on; location /status { stub_status; } }" \
+        "server { listen 127.0.0.1:$((port + 2)) ssl sndbuf=2k; ssl_certificate cert.pem; ssl_certificate_key key.pem;" \
+        "location / { proxy_pass http://127.0.0.1:$port; } } }" > nginx.conf
       ;;
     haproxy)
       packages=(haproxy) start=(haproxy -db -f haproxy.cfg)
@@ -67,7 +71,7 @@ describe() {
       packages=(exim4-daemon-light) start=(exim4 -bdf -C "$PWD/exim.conf")
       printf '%s\n' "local_interfaces = 127.0.0.1.$port" 'primary_hostname = localhost' 'keep_environment =' 'acl_smtp_rcpt = accept' queue_only > exim.conf
       ;;
-    openssl) packages=(openssl) start=(openssl s_server -accept "127.0.0.1:$port" -cert cert.pem -key key.pem -www) ;;
+    openssl) packages=(openssl) start=(openssl s_server -accept "127.0.0.1:$port" -cert cert.pem -key key.pem -cipher SUITEB128 -www) ;;
     glibc) packages=(memcached) start=(memcached -u nobody -l 127.0.0.1 -p "$port") ;;
     sample) packages=(sample) start=(sample "$port") && publish_sample > sample.log 2>&1 ;;
     *) echo "debian-13: $1 is none of ${names[*]}" >&2 && exit 2 ;;
