@@ -19,7 +19,9 @@ fn old_state(compiler: &str, flags: &str, file: &str, sources: &[String; 2]) -> 
     let options = Options { names: ("p".to_owned(), "p".to_owned()), ..Options::default() };
     let report = compare(&builds[0], &builds[1], debug, &options).report;
     assert!(report.refusals.is_empty(), "{compiler}: {:?}", report.refusals);
-    format!("{:?}", report.already_run)
+    // rustc may compile a loop for the range of a result. The switch then waits for its end, so it keeps nothing.
+    let replaced = report.changed.iter().map(|own| &own.name).filter(|name| name.contains("serve_stale_"));
+    format!("{:?} {:?}", report.already_run, Vec::from_iter(replaced))
 }
 
 const C: [&str; 2] = [r#"#include <stdio.h>
