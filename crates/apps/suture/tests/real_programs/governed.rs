@@ -103,8 +103,8 @@ fn a_fix_of_redis_goes_from_the_report_to_a_process_that_trusts_its_signers() {
     assert!(refused["error"]["why"].as_str().unwrap().contains("independent-review"), "{refused}");
     assert!(!is_fixed(port), "nothing was put into it");
     fs::write(&statements, kept).unwrap();
-    // Rules that were set before stay as they are, and the exit code says so.
-    assert_eq!(apply("got/bundles/fix.bundle", 6)["results"][0]["outcome"], "done");
+    // Rules that were set before stay as they are.
+    assert_eq!(apply("got/bundles/fix.bundle", 0)["results"][0]["old_state"], "unknown");
     assert!(is_fixed(port));
     done(&here, &["toggle", "got/bundles/fix.bundle", "off", "--pid", &pid]);
     assert!(!is_fixed(port));
