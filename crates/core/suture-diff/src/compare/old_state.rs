@@ -101,6 +101,8 @@ pub(super) fn compare(
     let (old, new) = (Program::new(same.old, same.debug.old), Program::new(same.new, same.debug.new));
     let (mut phases, to_old) = (Phases::new(&old, &|_| true), |id| same.pairs.old_of(id));
     phases.vacated = vacated(&old, transient_users.iter().copied().filter_map(to_old).collect(), changed);
+    let suspending = coroutines::suspending(&old);
+    phases.vacated.retain(|id| !suspending.contains(id));
     let versions = |(before, after, _): &Changed| Change {
         phases: &phases,
         old: Version { program: &old, function: *before, to_old: &Some },
@@ -123,7 +125,6 @@ pub(super) fn compare(
     let has_new_layout = !options.compatible_types.is_empty();
     let functions = edits.iter().map(|edit| (edit.old.function, edit.stale(&edits, has_new_layout)));
     let objects = overwritten.iter().map(|(id, _)| (*id, results::copied(&phases, *id)));
-    let suspending = coroutines::suspending(&old);
     for (id, stale) in functions.chain(objects) {
         let mut trail = phases.trail.take();
         // The patcher doesn't see the frames of a suspended coroutine.
