@@ -12,13 +12,14 @@ use suture_classes::is_stamp_or_document;
 use suture_classes::jar::Jar;
 
 use super::git::{Git, History};
-use suture_builder::PortError;
 use suture_builder::changes::{Changes, Content, TestFile, java_tests};
+use suture_builder::{PortError, is_among_tests};
 
 /// A larger commit is a release rather than a fix.
 const FILES_MAX: usize = 500;
 /// The most that the changed code of a commit may have, and also each of its directories of Java tests.
 const BYTES_MAX: u64 = 64 << 20;
+const TOO_LARGE: &str = "it changes more than";
 const TEST_DIRECTORIES_MAX: usize = 8;
 /// The directories with tests and documents.
 const ASIDE: [&str; 8] =
@@ -66,15 +67,26 @@ pub(crate) struct Repositories {
     commits: BTreeMap<String, Fetched>,
     /// The commits of a project share most of their files, which are then downloaded once.
     stores: BTreeMap<String, Git>,
+    /// Whether commits come with all files of their tests, if those are within the limits.
+    has_all_tests: bool,
 }
 
 impl Repositories {
+    pub(crate) fn with_all_tests() -> Self {
+        Self { has_all_tests: true, ..Self::default() }
+    }
+
     pub(crate) fn fetch(&mut self, commit: &Commit) -> Result<Fetched, PortError> {
         if !self.commits.contains_key(&commit.hash) {
             let (repository, store) = (&commit.repository, self.stores.remove(&commit.repository));
+            let has_all_tests = self.has_all_tests;
             let (fetched, git) = self.reach(repository, commit, || {
                 let git = store.map_or_else(|| Git::new(repository), Ok)?;
-                Ok((fetch(&git, commit)?, git))
+                let fetched = match fetch(&git, commit, has_all_tests) {
+                    Err(why) if has_all_tests && why.starts_with(TOO_LARGE) => fetch(&git, commit, false),
+                    other => other,
+                };
+                Ok((fetched?, git))
             })?;
             self.stores.insert(repository.clone(), git);
             self.commits.insert(commit.hash.clone(), fetched);
@@ -245,26 +257,30 @@ impl Repositories {
     }
 }
 
-fn fetch(git: &Git, Commit { repository, hash, .. }: &Commit) -> Result<Fetched, String> {
+fn fetch(
+    git: &Git,
+    Commit { repository, hash, .. }: &Commit,
+    has_all_tests: bool,
+) -> Result<Fetched, String> {
     git.download_commit(repository, hash)?;
     let listed = git.text(&["diff-tree", "-r", "-z", "--no-renames", &format!("{hash}^"), hash])?;
     let (mut blobs, entries) = (BTreeMap::new(), listed.split('\0').collect::<Vec<_>>());
     // Each entry is `:MODE MODE OLD NEW STATUS`, and then a path.
     for [entry, path] in entries.as_chunks().0 {
-        if is_code(path.as_ref()) || !is_aside(path.as_ref()) {
+        if is_code(path.as_ref()) || !is_aside(path.as_ref()) || has_all_tests && is_among_tests(path) {
             let blob = |at| entry.split(' ').nth(at).filter(|blob| blob.contains(|digit| digit != '0'));
             blobs.insert(*path, [2, 3].map(blob));
         }
     }
     if blobs.len() > FILES_MAX {
-        return Err(format!("it changes more than {FILES_MAX} files"));
+        return Err(format!("{TOO_LARGE} {FILES_MAX} files"));
     }
     git.download_files(repository, hash, &|blob| blobs.values().flatten().any(|own| *own == Some(blob)))?;
     let (mut changes, mut bytes) = (Changes::new(), 0);
     let mut read = |blob: &str| {
         bytes += git.text(&["cat-file", "-s", blob])?.trim().parse().unwrap_or(BYTES_MAX);
         if bytes > BYTES_MAX {
-            return Err(format!("it changes more than {} MiB of code", BYTES_MAX >> 20));
+            return Err(format!("{TOO_LARGE} {} MiB of code", BYTES_MAX >> 20));
         }
         git.run(&["cat-file", "blob", blob]).map(Into::into)
     };

@@ -25,7 +25,7 @@ impl PackageCommits {
         releases: [&str; 2],
         on_step: &mut dyn FnMut(&str),
     ) -> Self {
-        let mut repositories = Repositories::default();
+        let mut repositories = Repositories::with_all_tests();
         let tracked = fixes.values().flat_map(|fix| &fix.tracked).map(|commit| commit.repository.clone());
         let linked = fixes.values().flat_map(|fix| &fix.commits).map(FixLink::repository);
         let places = tracked.chain(linked).collect();

@@ -21,21 +21,15 @@ const BUILD_FILES: [&str; 8] = [
     "build.xml",
     "openssl.txt",
 ];
-const INERT_DIRECTORIES: [&str; 19] = [
+const TEST_DIRECTORIES: [&str; 8] =
+    ["t", "test", "tests", "testdata", "testsuite", "reg-tests", "regress", "result"];
+const INERT_DIRECTORIES: [&str; 11] = [
     "doc",
     "docs",
     "man",
     "manual",
     "examples",
     "po",
-    "t",
-    "test",
-    "tests",
-    "testdata",
-    "testsuite",
-    "reg-tests",
-    "regress",
-    "result",
     "fuzz",
     ".github",
     "lintian",
@@ -104,7 +98,8 @@ impl FileKind {
         } else {
             name
         };
-        if directory.split('/').any(|part| INERT_DIRECTORIES.contains(&part))
+        if is_among_tests(&path)
+            || directory.split('/').any(|part| INERT_DIRECTORIES.contains(&part))
             || INERT_EXTENSIONS.contains(&extension)
             || INERT_NAMES.contains(&stem)
             || ["debian/source", "debian/upstream"].contains(&directory)
@@ -116,6 +111,11 @@ impl FileKind {
             Self::Other
         }
     }
+}
+
+/// Whether a file is in a directory of tests.
+pub fn is_among_tests(path: &str) -> bool {
+    path.rsplit('/').skip(1).any(|part| TEST_DIRECTORIES.iter().any(|own| part.eq_ignore_ascii_case(own)))
 }
 
 /// The reason for an open vulnerability, if there are such files.

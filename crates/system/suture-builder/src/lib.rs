@@ -56,7 +56,7 @@ mod twin;
 pub mod update;
 mod wrappers;
 
-pub use coverage::Coverage;
+pub use coverage::{Coverage, is_among_tests};
 pub use crate_versions::{has_locked_crates, update_crates};
 pub use error::go::explained;
 pub use error::{BuildError, GoError, PackageError, PortError, TwinDifference};
@@ -68,7 +68,7 @@ pub use module_fix::ModuleFix;
 pub use package::{
     Fix, Installed, Jars, Listing, News, Offers, Origins, PackageOrder, Program, Release, System, Upgrade,
     Waiting, build_package, installed, is_newer, is_rebuild, news, package_series, prepare_package,
-    program_of, source_change, update_cves,
+    program_of, source_change, test_package, update_cves,
 };
 pub use package::{dnf, maven};
 pub use package_file::PackageFile;

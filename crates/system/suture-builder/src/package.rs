@@ -22,6 +22,7 @@ mod program;
 mod proof;
 mod root;
 mod stamps;
+mod suite;
 pub(crate) mod tool;
 
 use std::path::{Path, PathBuf};
@@ -49,6 +50,7 @@ pub use jars::{Jars, Release, source_change};
 pub(crate) use maven::release::fetch as fetch_jars;
 pub use program::{Program, program_of};
 use root::Root;
+pub use suite::test_package;
 
 /// The program to build again, and where its ingredients come from.
 #[derive(Debug, Clone, Copy)]
@@ -103,19 +105,7 @@ pub fn build_package(
 ) -> Result<Pair, BuildError> {
     watched(on_stage, |watch, on_stage| {
         let version = if let Fix::Version(version) = fix { Some(version) } else { None };
-        Job::run(watch, order, version, on_stage, |job, on_stage| {
-            let change = match fix {
-                Fix::Patch(diff) => Change::Patch(diff.to_vec()),
-                Fix::Version(version) => Change::Version(job.distribution.other_version(
-                    watch,
-                    &job.root,
-                    &job.package,
-                    version,
-                    order.origins,
-                )?),
-            };
-            job.pair(&change, on_stage)
-        })
+        Job::run(watch, order, version, on_stage, |job, on_stage| job.pair(&job.change(fix)?, on_stage))
     })
 }
 
@@ -248,12 +238,39 @@ impl<'a> Job<'a> {
         result
     }
 
+    fn change(&self, fix: Fix<'_>) -> Result<Change, BuildError> {
+        let Self { watch, order, distribution, package, root } = self;
+        Ok(match fix {
+            Fix::Patch(diff) => Change::Patch(diff.to_vec()),
+            Fix::Version(version) => {
+                Change::Version(distribution.other_version(watch, root, package, version, order.origins)?)
+            }
+        })
+    }
+
+    /// The text that identifies a change.
+    fn text(&self, change: &Change) -> Result<Vec<u8>, BuildError> {
+        match change {
+            Change::Patch(patch) => Ok(patch.clone()),
+            Change::Version(other) => self.distribution.description(&self.root, other),
+        }
+    }
+
+    /// Unpacks the source, and changes it.
+    fn unpack_with(&self, change: &Change) -> Result<(), BuildError> {
+        let Self { watch, distribution, package, root, .. } = self;
+        let tree = distribution.unpack(watch, root, package)?;
+        let before = line_numbers::Sources::read(watch, &tree)?;
+        match change {
+            Change::Patch(patch) => patch::apply(watch, &tree, &root.temporary(), patch)?,
+            Change::Version(other) => distribution.replace(watch, root, &tree, other)?,
+        }
+        before.restore_numbers(watch, &tree)
+    }
+
     fn pair(&self, change: &Change, on_stage: &mut dyn FnMut(Stage)) -> Result<Pair, BuildError> {
         let Self { watch, order, distribution, package, root } = self;
-        let fix = match change {
-            Change::Patch(patch) => patch.clone(),
-            Change::Version(other) => distribution.description(root, other)?,
-        };
+        let fix = self.text(change)?;
         // Earlier releases have kept builds with other line numbers, which a reviewer wouldn't get.
         let fixed = Built::with_fix(root, &format!("{}-numbered", hex::encode(Sha256::digest(&fix))));
         if let (Change::Patch(patch), false) = (change, fixed.exists()) {
@@ -263,13 +280,7 @@ impl<'a> Job<'a> {
         let old = self.twin(on_stage)?;
         if !fixed.exists() {
             on_stage(Stage::BuildingNew);
-            let tree = distribution.unpack(watch, root, package)?;
-            let before = line_numbers::Sources::read(watch, &tree)?;
-            match change {
-                Change::Patch(patch) => patch::apply(watch, &tree, &root.temporary(), patch)?,
-                Change::Version(other) => distribution.replace(watch, root, &tree, other)?,
-            }
-            before.restore_numbers(watch, &tree)?;
+            self.unpack_with(change)?;
             fixed.fill(|into| distribution.build(watch, root, Pass::New, order.timeout, into))?;
         }
         let file = &order.program.file;

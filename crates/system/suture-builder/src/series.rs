@@ -1,6 +1,7 @@
 //! A series of patches, such as a security update, and the fix that any part of it makes.
 
 mod coverage;
+mod includes;
 mod port;
 mod search;
 
@@ -49,9 +50,12 @@ pub struct Series {
     own_commits: BTreeMap<String, Vec<Commit>>,
     /// Why the commits of these CVEs have given no patch.
     unlocated: BTreeMap<String, String>,
+    /// The tests that come with the commits: a CVE, a file, and the number of a hunk in the update's diff of that.
+    tests: Vec<(String, String, usize)>,
     /// For another version of a package: how the sources differ, and the new entries of its changelog.
     difference: Difference,
     news: String,
+    includes: includes::Includes,
     /// The files that the patches change, as they are without them.
     base: TempDir,
 }
@@ -218,8 +222,10 @@ impl Series {
             unsplit: None,
             own_commits: BTreeMap::new(),
             unlocated: BTreeMap::new(),
+            tests: Vec::new(),
             difference: Difference::default(),
             news: String::new(),
+            includes: includes::Includes::default(),
             base,
         })
     }
@@ -243,6 +249,8 @@ impl Series {
     pub(crate) fn set_difference(&mut self, difference: Difference, tree: &Path) -> Result<(), BuildError> {
         if self.needs_commits() {
             copy(&difference.diffs.keys().cloned().collect(), tree, self.base.path())?;
+            self.includes =
+                includes::Includes::read(tree, difference.diffs.keys().chain(&difference.unchanged));
         }
         self.difference = difference;
         Ok(())

@@ -9,11 +9,13 @@
 
 mod confirm;
 mod fixes;
+mod judge;
 mod package;
 mod project;
 mod request;
 mod rewrite;
 mod series;
+mod suite;
 mod witnesses;
 
 use std::collections::BTreeSet;
@@ -25,7 +27,7 @@ use suture_builder::series::Verdict;
 use suture_builder::{Coverage, PackageFile, Pair, Shipped, Stage};
 use suture_fleet_api::software::Component;
 use suture_proposal::update::FixStatus;
-use suture_proposal::upstream::{PortReview, UpstreamTest};
+use suture_proposal::upstream::{PortReview, PortReviews, UpstreamTest, UpstreamTests};
 
 pub use self::request::{Package, PackageFix, Project, ProjectFix, Request, Subject, single_patch};
 pub use self::witnesses::{fixed_on_load, obstacles};
@@ -103,6 +105,10 @@ pub struct Split {
     pub builds: usize,
     /// Whether the commits of some CVE could not be downloaded, which may work another time.
     pub lacks_commits: bool,
+    /// How each port compares with the update. An open fix has this only if its port could be taken unconfirmed.
+    pub reviews: PortReviews,
+    /// The outcome of upstream's tests, for each live port that comes with some.
+    pub tests: UpstreamTests,
 }
 
 impl Built {

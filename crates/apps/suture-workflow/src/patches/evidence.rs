@@ -1,6 +1,7 @@
 //! Decides from the outcomes of builds which vulnerabilities a patch closes. Without evidence, each stays open.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat;
 use std::path::Path;
 
 use suture_builder::series::State;
@@ -137,13 +138,21 @@ impl<'t> Evidence<'t> {
         });
         self.is_conclusive &= built.split.iter().all(|split| !split.lacks_commits);
         let mut contained = BTreeSet::new();
-        for verdict in built.split.iter().flat_map(|split| &split.verdicts) {
+        for (split, verdict) in built.split.iter().flat_map(|split| repeat(split).zip(&split.verdicts)) {
             let Some(id) = &verdict.id else { continue };
-            let status = match verdict.state {
+            let mut status = match verdict.state {
                 State::Live | State::LiveInPart if built.chosen().delta.is_some() => FixStatus::Live,
                 State::NotInProgram => FixStatus::NotInProgram,
                 State::Live | State::LiveInPart | State::NeedsRestart => open(verdict.why.clone()),
             };
+            match (&mut status, split.reviews.get(id)) {
+                (FixStatus::Live, Some(review)) => {
+                    review.clone().add_to(&mut self.ports, id);
+                    self.tests.insert(id.clone(), split.tests.get(id).cloned().unwrap_or_default());
+                }
+                (FixStatus::Open(why), Some(_)) => *why = format!("{why}; {}", unconfirmed_option(id)),
+                _ => {}
+            }
             contained.extend((verdict.state == State::Live).then_some(id));
             fates.insert(id.clone(), status);
         }
@@ -171,6 +180,11 @@ impl<'t> Evidence<'t> {
         }
         merge(&mut self.code, fates);
     }
+}
+
+/// The advice for a fix that has only an unconfirmed port.
+pub(super) fn unconfirmed_option(id: &str) -> String {
+    format!("`--unconfirmed {id}` tries that port all the same")
 }
 
 /// Each family has the files that may run in one process. `loaded` has the paths that local processes use.

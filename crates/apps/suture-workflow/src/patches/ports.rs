@@ -9,7 +9,7 @@ use suture_proposal::update::{FixStatus, Step};
 use suture_proposal::upstream::{PortReview, sentences};
 use suture_text::page::{clean, counted};
 
-use super::evidence::Evidence;
+use super::evidence::{Evidence, unconfirmed_option};
 use super::make::Maker;
 use crate::ecosystems::Job;
 use crate::machine::{long_way, write};
@@ -21,7 +21,7 @@ const DRAFTS: &str = "drafts";
 fn advised(id: &str, why: &str, is_unconfirmed: bool) -> String {
     let parts =
         why.split("; ").map(|part| if part.contains(" --") { "a recipe can decide that" } else { part });
-    let option = format!("`--unconfirmed {id}` tries that port all the same");
+    let option = unconfirmed_option(id);
     parts.chain(is_unconfirmed.then_some(&*option)).collect::<Vec<_>>().join("; ")
 }
 

@@ -69,6 +69,7 @@ scenarios! {
     fix_library_version
     fix_moved_archive
     fix_new_release
+    fix_new_release_tests
     fix_one_daemon
     fix_outside_the_jar
     fix_overview

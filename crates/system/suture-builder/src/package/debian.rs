@@ -244,20 +244,7 @@ impl Distribution for Debian {
         timeout: Duration,
         into: &Path,
     ) -> Result<(), BuildError> {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let variables = recorded(root).map_or_default(|record| record.environment);
-        let variables: Vec<String> =
-            variables.iter().map(|(name, value)| format!("{name}='{value}'")).collect();
-        let script = format!(
-            "cd {} || exit\n{}\
-             export DEB_BUILD_OPTIONS='nocheck nostrip noautodbgsym parallel={processors}' DEB_BUILD_PROFILES='nocheck noudeb nobiarch'\n\
-             export DPKG_DEB_COMPRESSOR_TYPE=none {}\n\
-             {} && {UNPACK}",
-            wrappers::quoted(&root.build_path),
-            toolchain::USE_CACHE,
-            variables.join(" "),
-            self.command(),
-        );
+        let script = format!("{} && {UNPACK}", self.script(root, "nocheck"));
         let links = toolchain::wrap_go(root).map_err(BuildError::doing("wrapping the compilers"))?;
         let sandbox =
             toolchain::sandbox(watch, root, pass).map_err(BuildError::doing("preparing the sandbox"))?;
@@ -277,6 +264,34 @@ impl Distribution for Debian {
             links.forget().map_err(failed())?;
         }
         tree::remove(&root.own("work")).map_err(failed())
+    }
+
+    fn test(&self, watch: &Watch, root: &Root, timeout: Duration) -> Result<(), BuildError> {
+        let sandbox =
+            toolchain::sandbox(watch, root, Pass::New).map_err(BuildError::doing("preparing the sandbox"))?;
+        let result = root.run(watch, &sandbox, &self.script(root, ""), "with its tests", timeout);
+        tree::remove(&root.own("work")).map_err(BuildError::doing("removing the tests"))?;
+        result
+    }
+}
+
+impl Debian {
+    /// The commands of a build. `option` is both a build option and a profile.
+    fn script(&self, root: &Root, option: &str) -> String {
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let variables = recorded(root).map_or_default(|record| record.environment);
+        let variables: Vec<String> =
+            variables.iter().map(|(name, value)| format!("{name}='{value}'")).collect();
+        format!(
+            "cd {} || exit\n{}\
+             export DEB_BUILD_OPTIONS='{option} nostrip noautodbgsym parallel={processors}' DEB_BUILD_PROFILES='{option} noudeb nobiarch'\n\
+             export DPKG_DEB_COMPRESSOR_TYPE=none {}\n\
+             {}",
+            wrappers::quoted(&root.build_path),
+            toolchain::USE_CACHE,
+            variables.join(" "),
+            self.command(),
+        )
     }
 }
 

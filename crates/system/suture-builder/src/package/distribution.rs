@@ -136,4 +136,7 @@ pub(super) trait Distribution {
         timeout: Duration,
         into: &Path,
     ) -> Result<(), BuildError>;
+
+    /// Builds the unpacked source with the tests that its rules run, and keeps nothing.
+    fn test(&self, watch: &Watch, root: &Root, timeout: Duration) -> Result<(), BuildError>;
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use super::search::{is_among, patches_of};
 use super::{Part, Patch, Series, cves};
 use crate::changes::{Changes, Content};
-use crate::coverage::FileKind;
+use crate::coverage::{FileKind, is_among_tests};
 use crate::error::BuildError;
 use crate::patch;
 
@@ -41,6 +41,8 @@ type Lines<'t> = BTreeSet<(bool, &'t [u8])>;
 #[derive(Default)]
 struct Place<'d> {
     hunks: Hunks<'d>,
+    /// The hunks of its tests. A binary file has none, and stands here with the number 0.
+    tests: Hunks<'d>,
     /// Whether the update has some of its changes in another form, so that whole files stand in for them.
     is_reworked: bool,
     /// A file with code that the source lacks. It may have another name there.
@@ -61,25 +63,31 @@ impl Difference {
             let file = files.min_by_key(|file| file.len().abs_diff(name.len()));
             match (FileKind::of(&name), file) {
                 (FileKind::Compiled, None) => place.missing = Some(name.into_owned()),
-                (FileKind::Inert, _) | (_, None) => {}
-                (_, Some(file)) => {
+                (_, None) => {}
+                (FileKind::Inert, _) if !is_among_tests(&name) => {}
+                (kind, Some(file)) => {
                     let Some((file, diff)) = self.diffs.get_key_value(file) else { continue };
                     let hunks = pieces(diff).1;
                     let found = matching(sides, &hunks)?;
-                    place.is_reworked |= found.is_none();
-                    let found = found.unwrap_or_else(|| (0..hunks.len()).collect());
-                    place.hunks.extend(found.into_iter().map(|at| (file.as_str(), at)));
+                    let (own, count) = if kind == FileKind::Inert {
+                        (&mut place.tests, hunks.len().max(1))
+                    } else {
+                        place.is_reworked |= found.is_none();
+                        (&mut place.hunks, hunks.len())
+                    };
+                    let found = found.filter(|_| !hunks.is_empty()).unwrap_or_else(|| (0..count).collect());
+                    own.extend(found.into_iter().map(|at| (file.as_str(), at)));
                 }
             }
         }
         Ok(place)
     }
 
-    /// The hunks of one fix, or why they are not known.
-    fn locate(&self, commits: &[Commit]) -> Result<Result<Hunks<'_>, String>, BuildError> {
+    /// The hunks of one fix and those of its tests, or why they are not known.
+    fn locate(&self, commits: &[Commit]) -> Result<Result<[Hunks<'_>; 2], String>, BuildError> {
         let places = commits.iter().map(|commit| self.place(commit)).collect::<Result<Vec<_>, _>>()?;
         let is_exact = |place: &Place<'_>| !place.is_reworked && place.missing.is_none();
-        let mut hunks = Hunks::new();
+        let [mut hunks, mut tests] = [Hunks::new(), Hunks::new()];
         for (commit, place) in commits.iter().zip(&places) {
             let is_original = |(other, there): (&Commit, &Place<'_>)| {
                 other.subject == commit.subject && is_exact(there) && !there.hunks.is_disjoint(&place.hunks)
@@ -94,12 +102,22 @@ impl Difference {
                 )));
             }
             hunks.extend(&place.hunks);
+            tests.extend(&place.tests);
         }
         Ok(if hunks.is_empty() {
             Err("the update has no change of its commits".to_owned())
         } else {
-            Ok(hunks)
+            Ok([hunks, tests])
         })
+    }
+
+    /// The diff of one file with some of its hunks. `None` if it lacks one.
+    fn selected(&self, file: &str, numbers: impl IntoIterator<Item = usize>) -> Option<Vec<u8>> {
+        let (mut text, hunks) = pieces(self.diffs.get(file)?);
+        for at in numbers {
+            text.extend(hunks.get(at)?);
+        }
+        Some(text)
     }
 }
 
@@ -247,7 +265,12 @@ impl Series {
         }
         for (id, commits) in fixes {
             match commits.map_or_else(|why| Ok(Err(why)), |commits| self.difference.locate(&commits))? {
-                Ok(hunks) => {
+                Ok([hunks, tests]) => {
+                    // A diff can't bring a binary file, without which the other tests may fail.
+                    if tests.iter().all(|(file, at)| self.difference.selected(file, [*at]).is_some()) {
+                        self.tests
+                            .extend(tests.into_iter().map(|(file, at)| (id.clone(), file.to_owned(), at)));
+                    }
                     for hunk in hunks {
                         owners.entry(hunk).or_default().insert(id.clone());
                     }
@@ -262,30 +285,52 @@ impl Series {
             groups.entry((cves, file)).or_default().push(at);
         }
         for ((cves, file), numbers) in groups {
-            let (mut text, hunks) = pieces(&self.difference.diffs[file]);
-            text.extend(numbers.into_iter().flat_map(|at| &hunks[at]));
+            let text = self.difference.selected(file, numbers).unwrap_or_default();
             let name = format!("{file} for {}", Vec::from_iter(cves.clone()).join(" and "));
             self.patches.push(Patch { name, text, cves, files: [file.to_owned()].into() });
         }
         Ok(())
     }
 
-    /// The files that the next larger port takes as the update has them. `None` if there is no larger one.
-    ///
-    /// The last port took `whole`. It differs from the update in `places`, or without those it doesn't compile.
-    pub fn widened(
-        &self,
-        part: &Part,
-        whole: &BTreeSet<String>,
-        places: Option<&BTreeSet<String>>,
-    ) -> Option<BTreeSet<String>> {
-        let (own, changed) = (self.files(part), || self.difference.diffs.keys());
-        let near = changed().filter(|file| is_among(file, places.unwrap_or(&own)));
-        let headers = changed().filter(|file| {
+    /// The vulnerabilities that one port belongs to.
+    pub fn cves_of(&self, port: usize) -> &BTreeSet<String> {
+        &self.patches[port].cves
+    }
+
+    /// The ports of one vulnerability.
+    pub fn ports_of(&self, id: &str) -> Part {
+        patches_of(&self.patches, id)
+    }
+
+    /// A diff with the update's changes of the tests that come with these fixes. It is empty if there are none.
+    pub fn tests_of(&self, ids: &BTreeSet<String>) -> Vec<u8> {
+        let mut files = BTreeMap::<_, BTreeSet<_>>::new();
+        for (_, file, at) in self.tests.iter().filter(|(id, ..)| ids.contains(id)) {
+            files.entry(file).or_default().insert(*at);
+        }
+        files
+            .into_iter()
+            .filter_map(|(file, numbers)| self.difference.selected(file, numbers))
+            .flatten()
+            .collect()
+    }
+
+    /// The changed files that most likely make a function of some `file` differ, although a port takes those in `whole`:
+    /// that file, or else its nearest headers.
+    pub fn lacked(&self, file: &str, whole: &BTreeSet<String>) -> BTreeSet<String> {
+        let rest = Vec::from_iter(self.difference.diffs.keys().filter(|own| !whole.contains(*own)));
+        let own = BTreeSet::from_iter(
+            rest.iter().copied().filter(|own| is_among(own, &[file.to_owned()].into())).cloned(),
+        );
+        if own.is_empty() { self.includes.nearest(file, &rest) } else { own }
+    }
+
+    /// The files to take next if nothing says what a port lacks: its own, and then all changed headers.
+    pub fn guessed(&self, part: &Part) -> [BTreeSet<String>; 2] {
+        let headers = self.difference.diffs.keys().filter(|file| {
             HEADERS.iter().any(|end| file.ends_with(end)) && FileKind::of(file) == FileKind::Compiled
         });
-        let larger = [near.cloned().collect(), own.clone(), headers.cloned().collect()];
-        larger.iter().find(|more| !more.is_subset(whole)).map(|more| more | whole)
+        [self.files(part), headers.cloned().collect()]
     }
 }
 
@@ -347,6 +392,28 @@ mod tests {
         let copy = || commit("Check", "web.c", [NEW[0], NEW[1], OLD[2]]);
         assert_eq!(added(&ported(vec![vec![other_branch("Check"), copy()]]), &[]), NEW[..2].concat());
         assert_eq!(added(&ported(vec![vec![other_branch("Test"), copy()]]), &[]), NEW.concat());
+    }
+
+    #[test]
+    fn a_fix_has_the_tests_of_its_commits_unless_one_is_binary() {
+        let mut series = ported(Vec::new());
+        let web = series.difference.diffs["web.c"].clone();
+        series.difference.diffs.extend([
+            ("tests/web.sh".into(), web.clone()),
+            ("docs/web.txt".into(), web),
+            ("tests/web.der".into(), b"Binary files differ\n".to_vec()),
+        ]);
+        let fix = |files: &[&str]| {
+            let files = ["web.c"].iter().chain(files);
+            Ok(files.map(|file| commit("Check", file, [NEW[0], OLD[1], OLD[2]])).collect())
+        };
+        let fixes = [fix(&["tests/web.sh"]), fix(&["docs/web.txt"]), fix(&["tests/web.sh", "tests/web.der"])];
+        series.port((0..).map(|at: usize| at.to_string()).zip(fixes).collect()).unwrap();
+        let [tested, documented, binary] =
+            ["0", "1", "2"].map(|id| String::from_utf8(series.tests_of(&[id.into()].into())).unwrap());
+        assert!(tested.contains(NEW[0]) && !tested.contains(NEW[1]), "{tested}");
+        assert_eq!([documented, binary], ["", ""]);
+        assert_eq!(series.files(&series.whole()), ["web.c".to_owned()].into());
     }
 
     #[test]

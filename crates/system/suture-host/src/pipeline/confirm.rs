@@ -21,10 +21,14 @@ pub(super) type Sample<'a> = (&'a Pair, &'a Report);
 /// A function that a part reaches, and that the whole update has in another form.
 pub(super) struct Difference {
     pub(super) function: String,
-    /// Empty if it is unknown.
+    /// Its source file, or that of the changed data that it reads. Empty if it is unknown.
     pub(super) file: String,
     /// The ports that are known to reach it.
     pub(super) ports: Part,
+    /// Whether the part only calls it, and neither edits nor changes it.
+    pub(super) is_callee: bool,
+    /// Whether other ports may reach it too, such as one that changes a macro.
+    pub(super) is_shared: bool,
 }
 
 /// `built` is `None` if it changes nothing. `needs` has the files that some ports take whole.
@@ -43,6 +47,8 @@ pub(super) fn differences(
         function: function.to_owned(),
         file: file.to_owned(),
         ports: part.iter().copied().filter(|port| reaches(*port)).collect(),
+        is_callee: false,
+        is_shared: true,
     };
     let owned = |place: (&str, &str)| difference(place, &|port| changes(port, place.1));
     // A fix has no effect if it lacks the change of a function that the compiler inlines.
@@ -58,7 +64,7 @@ pub(super) fn differences(
     let [old, new] = [&built.new, &whole.0.new].map(|content| BuildFile { path: artifact, content });
     let rest = Compared::of(&old, &new, &Settings::default(), None)?;
     let own: BTreeSet<_> = affected(report).map(|(name, _)| stem(name)).collect();
-    let starts = &(&own | &edited((series, part), &own, whole.1)) | &inlining((series, part), whole);
+    let starts = &(&(&own | &edited((series, part), &own, whole.1)) | &inlining((series, part), whole));
     // A comparison that ends early lists nothing.
     let Report { changed, data, .. } = &rest.report;
     if changed.is_empty() && data.is_empty() && rest.delta.is_none() && !rest.changes_nothing() {
@@ -71,19 +77,49 @@ pub(super) fn differences(
         let called = graph.called_from(&|name| starts.contains(stem(name)));
         called.iter().map(|name| stem(name)).chain(starts.iter().copied()).map(str::to_owned).collect()
     };
-    let of_port = |port: &usize| {
-        let own = affected(report)
-            .chain(affected(whole.1))
-            .filter(|(name, file)| starts.contains(stem(name)) && changes(*port, file));
-        (*port, reached_from(&own.map(|(name, _)| stem(name)).collect()))
+    let starts_of = |port: usize| -> BTreeSet<_> {
+        let all = affected(report).chain(affected(whole.1));
+        all.filter(|(name, file)| starts.contains(stem(name)) && changes(port, file))
+            .map(|(name, _)| stem(name))
+            .collect()
     };
-    let (reached, by_port): (_, BTreeMap<_, _>) = (reached_from(&starts), part.iter().map(of_port).collect());
+    let by_port: BTreeMap<_, _> = part.iter().map(|port| (*port, reached_from(&starts_of(*port)))).collect();
+    let shared = reached_from(&(starts - &part.iter().flat_map(|port| starts_of(*port)).collect()));
+    let reached = reached_from(starts);
     let differing: BTreeMap<_, _> =
         affected(&rest.report).filter(|(name, _)| reached.contains(stem(name))).collect();
+    let homes = homes(&parsed, &rest.report);
+    let place =
+        |name, file: &'_ str| homes.get(name).filter(|_| file.is_empty()).map_or(file, |own| own).to_owned();
     Ok(differing
         .into_iter()
-        .map(|place| difference(place, &|port| by_port[&port].contains(stem(place.0))))
+        .map(|(name, file)| Difference {
+            is_callee: !starts.contains(stem(name)),
+            is_shared: shared.contains(stem(name)),
+            ..difference((name, &place(name, file)), &|port| by_port[&port].contains(stem(name)))
+        })
         .collect())
+}
+
+/// For each reader of changed data, the file that defines the data in the old `build` of the report.
+fn homes<'r>(build: &Build<'_>, report: &'r Report) -> BTreeMap<&'r str, String> {
+    let found = || {
+        let sections = DebugSections::load(build).ok().filter(|_| !report.readers.is_empty())?;
+        let debug = DebugInfo::new(&sections).ok()?;
+        let home = |object: &str| {
+            let symbol = &report.data.iter().find(|data| data.name == object)?.symbol;
+            let mut named = build.symbols().iter().filter(|own| own.name == symbol);
+            let only = named.next().filter(|_| named.next().is_none())?;
+            Some(debug.variable_at(only.address).ok()??.file)
+        };
+        let known = report.readers.iter().filter_map(|own| Some((&own.functions, home(&own.object)?)));
+        Some(
+            known
+                .flat_map(|(names, file)| names.iter().map(move |name| (name.as_str(), file.clone())))
+                .collect(),
+        )
+    };
+    found().unwrap_or_default()
 }
 
 /// For each line of a part, the last function before it that the whole update changes.

@@ -1,5 +1,7 @@
 //! Builds a package of the distribution, or fetches two versions of a published jar.
 
+use std::collections::BTreeSet;
+
 use suture_backport::{JarFixes, PackageCommits};
 use suture_builder::maven::published_jars;
 use suture_builder::{
@@ -10,7 +12,9 @@ use suture_fleet_api::profile::PackageManager;
 use suture_identify::packages::host;
 
 use super::fixes::{Trials, Waits};
+use super::judge::Judge;
 use super::series::Job;
+use super::suite::Suite;
 use super::{Built, Observer, Outcome, Package, PackageFix, Request, single_patch, stages, unsplit};
 use crate::builds::{failure, of_process};
 use crate::engine::jvm;
@@ -64,10 +68,11 @@ pub(super) fn run(
         return unsplit(file, &pair, settings, observer).map(Outcome::from);
     }
     let mut series = package_series(order, version, patches, &mut stages(observer)).map_err(failed)?;
-    let mut lacks_commits = false;
+    let (mut lacks_commits, mut taken) = (false, BTreeSet::new());
     if let (PackageFix::Update { fixes, releases, tries_whole, .. }, true) =
         (&package.fix, series.needs_commits())
     {
+        taken.extend(fixes.iter().filter(|(_, fix)| fix.takes_unconfirmed).map(|(id, _)| id.clone()));
         let mut fixes = fixes.clone();
         // The tracker's commits may be another part of a fix, which lies in an altered patch.
         fixes.retain(|id, fix| !series.has_own_patch(id) || !fix.tracked.is_empty());
@@ -102,6 +107,9 @@ pub(super) fn run(
     let built = Job { series: &series, artifact: file, settings, lacks_commits }.run(
         pair.map_err(failed)?,
         fix.or_else(|| Some(series.changes())),
+        version
+            .filter(|_| series.is_ported())
+            .map(|update| Judge::new(Suite { series: &series, order, update }, taken)),
         &mut |fix| build_package(order, Fix::Patch(fix), &mut |_| ()),
         observer,
     )?;

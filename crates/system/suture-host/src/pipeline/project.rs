@@ -108,7 +108,7 @@ pub(super) fn run(
     let mut builds = Builds::start(order, &whole, &mut stages(observer)).map_err(failed)?;
     let pair = builds.with(&whole, &mut stages(observer)).map_err(failed)?;
     Job { series, artifact, settings, lacks_commits: false }
-        .run(pair, Some(whole), &mut |fix| builds.with(fix, &mut |_| ()), observer)
+        .run(pair, Some(whole), None, &mut |fix| builds.with(fix, &mut |_| ()), observer)
         .map(Outcome::from)
 }
 

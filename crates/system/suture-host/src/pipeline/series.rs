@@ -9,6 +9,7 @@ use suture_delta::refusal::RefusalCode;
 use suture_text::page::listed;
 
 use super::confirm::Difference;
+use super::judge::Judge;
 use super::{Built, Observer, Split, compare, confirm};
 use crate::Failure;
 use crate::builds::failure;
@@ -25,47 +26,62 @@ pub(super) struct Job<'a> {
 }
 
 impl Job<'_> {
-    /// `pair` has the whole update, whose diff is `fix`. `build` makes a pair with another diff.
+    /// `pair` has the whole update, whose diff is `fix`. `build` makes a pair with another diff. Only ports have a `judge`.
     pub(super) fn run(
         &self,
         pair: Pair,
         fix: Option<Vec<u8>>,
+        judge: Option<Judge<'_>>,
         build: &mut dyn FnMut(&[u8]) -> Result<Pair, BuildError>,
         observer: &mut dyn Observer,
     ) -> Result<Built, Failure> {
         let &Self { series, artifact, settings, lacks_commits } = self;
         let whole = compare(artifact, &pair, settings, observer)?;
         let needs = series.needs().map_err(|error| failure(&error))?;
+        let first = trial(&pair, &whole);
+        let is_split = matches!(first, Trial::Refused(_));
         let mut parts = Parts {
             job: self,
+            barred: if let Trial::Refused(objections) = &first { objections } else { &[] },
             whole: (&pair, &whole.report),
+            // An update that can go live is taken whole, even if all its ports are built too.
+            judge: judge.filter(|_| is_split),
             build,
             observer,
             live: BTreeMap::new(),
             needs: BTreeMap::new(),
             builds: 1,
         };
-        let first = trial(&pair, &whole);
-        let split = series.split(&needs, &first, &mut |part| parts.try_part(part))?;
-        let Parts { live: mut parts, builds, .. } = parts;
-        // An update that can go live is taken whole, even if all its ports were built too.
-        let live =
-            split.live.filter(|_| matches!(first, Trial::Refused(_))).and_then(|live| parts.remove(&live));
+        let split = loop {
+            let split = series.split(&needs, &first, &mut |part| parts.try_part(part))?;
+            let Parts { judge: Some(judge), live, needs, observer, .. } = &mut parts else { break split };
+            let chosen = split.live.as_ref().and_then(|part| Some((part, &*live.get(part)?.1)));
+            if judge.approves(&split.verdicts, chosen, *observer)? {
+                break split;
+            }
+            needs.retain(|port, _| !judge.excuses(*port, true));
+        };
+        let Parts { live: mut parts, builds, judge, .. } = parts;
+        let (reviews, tests) = judge.map_or_default(|judge| judge.findings(&split.verdicts));
+        let live = split.live.filter(|_| is_split).and_then(|live| parts.remove(&live));
         let (pair, fix, part) =
             live.map_or((pair, fix, None), |(pair, fix, part)| (pair, Some(fix), Some(part)));
         observer.builds(&pair)?;
         Ok(Built {
             fix,
-            split: Some(Split { verdicts: split.verdicts, part, builds, lacks_commits }),
+            split: Some(Split { verdicts: split.verdicts, part, builds, lacks_commits, reviews, tests }),
             ..Built::new(whole)
         })
     }
 }
 
 /// The builds with parts of a series.
-struct Parts<'a> {
+struct Parts<'a, 'j> {
     job: &'a Job<'a>,
     whole: confirm::Sample<'a>,
+    /// The objections to the whole update. A port that takes one of their files whole would get the same.
+    barred: &'a [Objection],
+    judge: Option<Judge<'j>>,
     build: &'a mut dyn FnMut(&[u8]) -> Result<Pair, BuildError>,
     observer: &'a mut dyn Observer,
     /// The builds, the diff and the comparison of each part that can go live.
@@ -75,27 +91,26 @@ struct Parts<'a> {
     builds: usize,
 }
 
-impl Parts<'_> {
+impl Parts<'_, '_> {
     /// A port that doesn't compile, or that the whole update doesn't confirm, takes more and more of its files whole.
     fn try_part(&mut self, part: &Part) -> Result<Trial, Failure> {
         let series = self.job.series;
         let mut files = part.iter().filter_map(|at| self.needs.get(at)).flatten().cloned().collect();
         let (mut trial, mut differing) = self.attempt(part, &files)?;
         for _ in 0..WIDENINGS_MAX {
-            let places: BTreeSet<_> = differing.iter().map(|own| own.file.clone()).collect();
-            if places.is_empty() && !(trial == Trial::Unbuildable && series.is_ported()) {
+            if differing.is_empty() && !(trial == Trial::Unbuildable && series.is_ported()) {
                 break;
             }
-            let Some(more) = series.widened(part, &files, Some(&places).filter(|own| !own.is_empty())) else {
-                break;
+            let mut more = match self.lacked(&differing, &files) {
+                Ok(more) => more,
+                Err(objections) => return Ok(Trial::Refused(objections)),
             };
-            for Difference { file, ports, .. } in &differing {
-                let meant = more.iter().filter(|own| Series::is_among(file, &[(*own).clone()].into()));
-                for (port, file) in meant.flat_map(|file| ports.iter().map(move |port| (port, file))) {
-                    self.needs.entry(*port).or_default().insert(file.clone());
-                }
+            if more.is_empty() {
+                let guesses = series.guessed(part).map(|own| self.allowed(&own - &files));
+                let Some(guess) = guesses.into_iter().find(|own| !own.is_empty()) else { break };
+                more = guess;
             }
-            files = more;
+            files.extend(more);
             (trial, differing) = self.attempt(part, &files)?;
         }
         if let (Trial::Refused(objections), true) = (&mut trial, differing.is_empty() && !files.is_empty()) {
@@ -104,13 +119,42 @@ impl Parts<'_> {
                 *causes = part.iter().filter(has_it).copied().collect();
                 let needed =
                     if causes.is_empty() { Vec::from_iter(files.clone()) } else { vec![plain(file)] };
-                *why = format!(
-                    "with the update's other changes in {}, which it needs: {why}",
-                    listed(&needed, 3)
-                );
+                *why = needing(&needed, why);
             }
         }
         Ok(trial)
+    }
+
+    /// The further files that these differences call for. If some can't go live, no build has to show that.
+    fn lacked(
+        &mut self,
+        differing: &[Difference],
+        files: &BTreeSet<String>,
+    ) -> Result<BTreeSet<String>, Vec<Objection>> {
+        let (mut more, mut objections) = (BTreeSet::new(), Vec::new());
+        for Difference { file, ports, .. } in differing {
+            let lacked = self.job.series.lacked(file, files);
+            let allowed = self.allowed(lacked.clone());
+            let barred =
+                self.barred.iter().find(|own| allowed.is_empty() && Series::is_among(&own.file, &lacked));
+            objections.extend(barred.map(|own| Objection {
+                why: needing(&[plain(&own.file)], &own.why),
+                causes: ports.clone(),
+                ..own.clone()
+            }));
+            for port in ports {
+                self.needs.entry(*port).or_default().extend(allowed.clone());
+            }
+            more.extend(allowed);
+        }
+        if objections.is_empty() { Ok(more) } else { Err(objections) }
+    }
+
+    fn allowed(&self, mut files: BTreeSet<String>) -> BTreeSet<String> {
+        files.retain(|file| {
+            self.barred.iter().all(|own| !Series::is_among(&own.file, &[file.clone()].into()))
+        });
+        files
     }
 
     /// Builds a part with some whole `files`. Also returns the changes that it reaches and lacks.
@@ -135,7 +179,7 @@ impl Parts<'_> {
             Err(error) => return Err(failure(&error)),
         };
         let trial = built.as_ref().map_or(Trial::Same, |(compared, pair, _)| trial(pair, compared));
-        let differing = if series.is_ported() && !matches!(trial, Trial::Refused(_)) {
+        let mut differing = if series.is_ported() && !matches!(trial, Trial::Refused(_)) {
             let sample = built
                 .as_ref()
                 .filter(|_| trial != Trial::Same)
@@ -144,14 +188,29 @@ impl Parts<'_> {
         } else {
             Vec::new()
         };
+        // Only its code can show that a fix is for another program.
+        if let Some(judge) = self.judge.as_mut().filter(|_| trial != Trial::Same) {
+            judge.weigh(part, &mut differing);
+        }
         if !differing.is_empty() {
+            let names = Vec::from_iter(differing.iter().map(|own| own.function.clone()));
+            self.observer.step(&format!("it differs from the update in {}", listed(&names, 3)));
             return Ok((Trial::Refused(unconfirmed(part, &differing)), differing));
         }
         if let (Trial::Live { .. }, Some((compared, pair, fix))) = (&trial, built) {
+            if let Some(judge) = &self.judge
+                && let Some(objection) = judge.objection(part, &fix, self.observer)?
+            {
+                return Ok((Trial::Refused(vec![objection]), Vec::new()));
+            }
             self.live.insert(part.clone(), (pair, fix, compared));
         }
         Ok((trial, Vec::new()))
     }
+}
+
+fn needing(files: &[String], why: &str) -> String {
+    format!("with the update's other changes in {}, which it needs: {why}", listed(files, 3))
 }
 
 fn plain(path: &str) -> String {

@@ -27,14 +27,14 @@ END
 c_daemon() { c_source "$2" | cc -O2 -o "$1" -x c -; }
 
 # Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] [LINK=OPTION] [UPSTREAM=DIRECTORY] [PATCHES=DIRECTORY] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
-# The upstream source is the C files in UPSTREAM, or else answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
+# The upstream source is the files in UPSTREAM, or else answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
 # Like a build root, it uses only Debian's tools.
 c_package() {
   local release=${1%%-*} patch
   local tree=$WORK/$1/cserver-$release
   mkdir -p "$tree"/debian/{patches,source}
-  if [ -n "${UPSTREAM:-}" ]; then cp "$UPSTREAM"/*.c "$tree"; else c_source vulnerable > "$tree/server.c"; fi
-  (cd "$tree/.." && tar --create --gzip --mtime @1 --file "cserver_$release.orig.tar.gz" "cserver-$release"/*.c)
+  if [ -n "${UPSTREAM:-}" ]; then cp -r "$UPSTREAM"/* "$tree"; else c_source vulnerable > "$tree/server.c"; fi
+  (cd "$tree/.." && tar --create --gzip --mtime @1 --exclude debian --file "cserver_$release.orig.tar.gz" "cserver-$release"/*)
   if [ "$2" != vulnerable ]; then
     patch=$(grep -o 'CVE-[0-9-]*' <<< "$3").patch
     c_source "$2" | diff -u --label a/server.c --label b/server.c "$tree/server.c" - > "$tree/debian/patches/$patch" || [ $? = 1 ]

@@ -32,6 +32,11 @@ echo 'const char *helper(int is_strict) { return "open"; }' | commit helper.c
 } | commit levels.c
 echo 'struct tally { long used; } tally; const char *count(int step) { return (tally.used += step) < 0 ? "" : "open"; }' | commit tally.c
 { echo 'const char *count(int);' && function_of counted 'count(1)'; } | commit counted.c
+echo '#define LIMIT "open"' | commit limit.h
+{ echo '#include "limit.h"' && function_of limit LIMIT; } | commit limit.c
+{ echo 'const char *limit(void);' && function_of limited 'limit() ? "open" : ""'; } | commit limited.c
+echo '#define OLD_NAME 0' | commit names.h
+{ echo '#include "names.h"' && function_of renamed OLD_NAME; } | commit names.c
 git -C upstream tag REL_1_0
 UPSTREAM=upstream c_package 1.0-1 vulnerable 'First release.'
 
@@ -50,8 +55,12 @@ change 'Fix CVE-2099-0007' levels.c 's/level(0)/level(1)/; s/"old"/"new"/' > /de
 # This one reaches a change that can't go live, and must not take the others with it.
 change 'Add a limit' tally.c 's/long used/long limit, used/' > /dev/null
 change 'Fix CVE-2099-0008' counted.c 's/count(1)/count(1) ? "closed" : ""/' > /dev/null
+# This one needs a header of a file that stays the same. Another changed header doesn't compile by itself.
+change 'Lower the limit' limit.h 's/open/closed/' > /dev/null
+for file in names.h names.c; do change Rename $file s/OLD_NAME/NEW_NAME/ > /dev/null; done
+change 'Fix CVE-2099-0009' limited.c 's/"open"/limit()/' > /dev/null
 change 'Fix CVE-2099-0002' checks.c '/named/s/open/closed/' > /dev/null
-UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5,6,7,8}.'
+UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5,6,7,8,9}.'
 publish release 1.0-1/*
 publish security 1.1-1/*
 cache_base_system
@@ -83,7 +92,8 @@ prints "can't be fetched"
 omits 'building the package'
 git -C upstream config --unset uploadpackfilter.tree.allow
 exits 3 suture fix cserver --yes --probation 1s --json
-states patched patched open open patched open patched open
+states patched patched open open patched open patched open patched
+omits 'build 5:'
 json '[.updates[].fates[].why // empty] | (.[0] | contains("names its fix")) and (.[1] | contains("state"))'
 json '.updates[0].fates["CVE-2099-0008"].why | startswith("with the update'\''s other changes in tally.c, which it needs: `tally`")'
 answers 'closed closed open open closed old closed'
