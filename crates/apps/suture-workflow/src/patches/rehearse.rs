@@ -224,8 +224,11 @@ fn of_old_files(
     let names: Vec<_> = bundled.update.files.iter().map(|file| file.name.as_str()).collect();
     let (settings, warning) = match bundled.update.packaging {
         Packaging::Deb | Packaging::Rpm => (rehearsal::of_package(update, service), None),
-        Packaging::File => write(&work.join("program"), 0o755, bundled.contents[0][0])
-            .map(|()| (Some(rehearsal::of_program()), None))?,
+        Packaging::File => {
+            require_own_cpu(bundled.contents[0][0])?;
+            write(&work.join("program"), 0o755, bundled.contents[0][0])?;
+            (Some(rehearsal::of_program()), None)
+        }
         Packaging::Jars => {
             names
                 .iter()
@@ -242,6 +245,21 @@ fn of_old_files(
         }
     };
     Ok(Rehearsal { settings: settings.ok_or_else(unknown)?, warning })
+}
+
+/// Go builds a program for any CPU, but a rehearsal has to run it. Its CPU is `e_machine` in the ELF header.
+fn require_own_cpu(program: &[u8]) -> Result<(), Failure> {
+    let cpu = match program.strip_prefix(b"\x7fELF").and_then(|rest| rest.get(14..16)) {
+        Some([62, 0]) => "x86_64",
+        Some([183, 0]) => "aarch64",
+        _ => return Ok(()),
+    };
+    if cpu == std::env::consts::ARCH {
+        return Ok(());
+    }
+    Err(Failure::unexpected(format!(
+        "the program is for {cpu}; propose its restart on a machine with that CPU"
+    )))
 }
 
 /// Rehearses as this file says.

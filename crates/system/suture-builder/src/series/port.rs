@@ -315,14 +315,19 @@ impl Series {
             .collect()
     }
 
-    /// The changed files that most likely make a function of some `file` differ, although a port takes those in `whole`:
-    /// that file, or else its nearest headers.
+    /// The changed files that most likely make a function of some `file` differ, although a port takes those in `whole`.
     pub fn lacked(&self, file: &str, whole: &BTreeSet<String>) -> BTreeSet<String> {
-        let rest = Vec::from_iter(self.difference.diffs.keys().filter(|own| !whole.contains(*own)));
-        let own = BTreeSet::from_iter(
-            rest.iter().copied().filter(|own| is_among(own, &[file.to_owned()].into())).cloned(),
-        );
-        if own.is_empty() { self.includes.nearest(file, &rest) } else { own }
+        self.affecting(
+            file,
+            &self.difference.diffs.keys().filter(|own| !whole.contains(*own)).cloned().collect(),
+        )
+    }
+
+    /// Those of some `files` that can change the code in a `file`: itself, or else the nearest that it includes.
+    pub fn affecting(&self, file: &str, files: &BTreeSet<String>) -> BTreeSet<String> {
+        let own =
+            BTreeSet::from_iter(files.iter().filter(|own| is_among(own, &[file.to_owned()].into())).cloned());
+        if own.is_empty() { self.includes.nearest(file, &Vec::from_iter(files)) } else { own }
     }
 
     /// The files to take next if nothing says what a port lacks: its own, and then all changed headers.

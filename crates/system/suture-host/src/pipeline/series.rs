@@ -115,11 +115,13 @@ impl Parts<'_, '_> {
         }
         if let (Trial::Refused(objections), true) = (&mut trial, differing.is_empty() && !files.is_empty()) {
             for Objection { why, file, causes, .. } in objections {
-                let has_it = |at: &&usize| self.needs.get(at).is_some_and(|own| Series::is_among(file, own));
+                // In a file that a port edits, that port is a likelier cause than a header.
+                let is_edited = !series.lines(part, file).is_empty();
+                let mut needed = series.affecting(file, &files);
+                needed.retain(|own| !is_edited || Series::is_among(file, &[own.clone()].into()));
+                let has_it = |at: &&usize| self.needs.get(at).is_some_and(|own| !own.is_disjoint(&needed));
                 *causes = part.iter().filter(has_it).copied().collect();
-                let needed =
-                    if causes.is_empty() { Vec::from_iter(files.clone()) } else { vec![plain(file)] };
-                *why = needing(&needed, why);
+                *why = needing(&Vec::from_iter(if causes.is_empty() { files.clone() } else { needed }), why);
             }
         }
         Ok(trial)

@@ -37,6 +37,9 @@ echo '#define LIMIT "open"' | commit limit.h
 { echo 'const char *limit(void);' && function_of limited 'limit() ? "open" : ""'; } | commit limited.c
 echo '#define OLD_NAME 0' | commit names.h
 { echo '#include "names.h"' && function_of renamed OLD_NAME; } | commit names.c
+echo '#define SIZE 8' | commit size.h
+{ printf '%s\n' '#include "size.h"' 'char buffer[SIZE];' && function_of last 'buffer + SIZE - 1'; } | commit size.c
+{ echo 'const char *last(void);' && function_of sized '*last() ? "" : "open"'; } | commit sized.c
 git -C upstream tag REL_1_0
 UPSTREAM=upstream c_package 1.0-1 vulnerable 'First release.'
 
@@ -59,8 +62,11 @@ change 'Fix CVE-2099-0008' counted.c 's/count(1)/count(1) ? "closed" : ""/' > /d
 change 'Lower the limit' limit.h 's/open/closed/' > /dev/null
 for file in names.h names.c; do change Rename $file s/OLD_NAME/NEW_NAME/ > /dev/null; done
 change 'Fix CVE-2099-0009' limited.c 's/"open"/limit()/' > /dev/null
+# The header that this one needs can't go live, which only a build shows.
+change 'Enlarge the buffer' size.h s/8/16/ > /dev/null
+change 'Fix CVE-2099-0010' sized.c s/open/closed/ > /dev/null
 change 'Fix CVE-2099-0002' checks.c '/named/s/open/closed/' > /dev/null
-UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-000{1,2,3,4,5,6,7,8,9}.'
+UPSTREAM=upstream c_package 1.1-1 vulnerable 'New release, for CVE-2099-00{01,02,03,04,05,06,07,08,09,10}.'
 publish release 1.0-1/*
 publish security 1.1-1/*
 cache_base_system
@@ -92,10 +98,11 @@ prints "can't be fetched"
 omits 'building the package'
 git -C upstream config --unset uploadpackfilter.tree.allow
 exits 3 suture fix cserver --yes --probation 1s --json
-states patched patched open open patched open patched open patched
-omits 'build 5:'
+states patched patched open open patched open patched open patched open
+omits 'build 6:'
 json '[.updates[].fates[].why // empty] | (.[0] | contains("names its fix")) and (.[1] | contains("state"))'
 json '.updates[0].fates["CVE-2099-0008"].why | startswith("with the update'\''s other changes in tally.c, which it needs: `tally`")'
+json '.updates[0].fates["CVE-2099-0010"].why | startswith("with the update'\''s other changes in size.h, which it needs: `buffer`")'
 answers 'closed closed open open closed old closed'
 exits 0 suture fix --undo --yes
 answers 'open open open open open old open'

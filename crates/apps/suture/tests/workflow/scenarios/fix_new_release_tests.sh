@@ -64,3 +64,18 @@ exits 3 suture fix CVE-2099-0002 --dry-run
 prints 'UNCONFIRMED: the port differs from 1.1-1 in `count`'
 exits 0 suture fix --undo --yes
 answers 'open open open open open'
+
+echo '== A reviewer gets the same ports, and sees what confirms each.'
+SAFE=closed rehearsal cserver cserver
+team
+exits 0 suture join "$NODE_TOKEN" --daemon cserver
+printf '%s\n' 'version = 1' 'stage = [{ count = 1, soak = "1s" }, { percent = 100, soak = "0s" }]' > plan.toml
+exits 3 suture propose cserver --plan plan.toml --unconfirmed CVE-2099-0002 --json
+live=$(jq --raw-output '.proposals[0].name' <<< "$OUT")
+# A reviewer has a separate cache, which would need a network.
+mkdir -p /var/cache/suture/review && mv /var/cache/suture/roots /var/cache/suture/review
+exits 0 by rob suture approve "$live" --yes --reason 'The daemon has no peers.'
+prints "CVE-2099-0001: confirmed: upstream's test suite passes only with this fix"
+prints 'CVE-2099-0002: UNCONFIRMED: the port differs from 1.1-1 in `count`'
+exits 0 timeout 5m suture rollout watch "$live"
+answers 'closed closed open open closed'
