@@ -59,7 +59,7 @@ apparmor: setup ## builds and rehearses in an emulated machine with AppArmor's p
 debian-13: setup ## runs fix on ten daemons and libraries in a Debian 13 system, or on ONLY these (needs root; hours); CI runs ONLY=sample
 	@benches/debian-13/run $$(scripts/build suture)/suture target/real/debian-13 $(ONLY)
 
-aarch64: setup ## scans, patches ZooKeeper and joins a fleet in an emulated aarch64 machine (needs root; a quarter of an hour, the first time)
+aarch64: setup ## scans, patches ZooKeeper, and restarts daemons in fleets of an emulated aarch64 machine (needs root; half an hour, the first time)
 	@scripts/try-aarch64 $$(scripts/build suture)/suture
 
 try-install: setup ## makes the package and installs it in a system of its own, and the program with cargo (two minutes)

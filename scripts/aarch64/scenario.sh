@@ -29,6 +29,7 @@ done
 suture diff --old old --new new -o shared/native.delta > /dev/null
 
 go_library v1.0.1 fixed
+cp -r proxy shared
 
 mkdir shared/archive
 for release in 1.0-1:vulnerable:'First release.' 1.1-1:fixed:'Fix CVE-2099-0003.'; do
@@ -46,7 +47,7 @@ maven_release 1.0.2 <<< 'public class Answer { public static String text() { ret
 boot 2181
 
 echo '== A Go program is scanned, and its patch is refused by name.'
-guest_daemon go ./goserver
+guest_daemon spawn ./goserver
 eventually guest nc 127.0.0.1 7001
 exits 3 guest suture --json fix "$GUEST_PID" --dry-run --advisories advisories
 json '[.verdicts[] | [.id, .state]] | sort == [["GO-2099-0001", "open"], ["GO-2099-0002", "not-affected"]]'
@@ -126,5 +127,22 @@ eventually guest_answers vulnerable
 exits 0 guest suture join "$NODE_TOKEN" --daemon goserver
 exits 3 suture propose goserver --plan plan.toml --json
 prints 'rehearsing the restart of goserver'
-json '.restarts[0].progress.failed | contains("Exec format error")'
+prints 'propose its restart on a machine with that CPU'
+
+echo '== The guest can, with a server of its own.'
+exits 0 guest suture leave --yes
+for name in ann rob; do exits 0 guest sh -c "mkdir $name.home && suture key new -o $name --no-passphrase --comment $name"; done
+exits 0 guest suture init --json --me ann --key ann --reviewer rob.pub --listen 127.0.0.1:7444 --no-builder
+node_token=$(token_in .node_line) person_token=$(token_in .person_line)
+exits 0 guest env HOME=/work/rob.home suture join "$person_token" --key rob
+exits 0 guest suture join "$node_token" --daemon goserver
+guest sed -i "${setting/respawn//usr/local/bin/respawn}" /etc/suture/agent.toml
+guest sh -c 'echo "$0" > plan.toml' "$(< plan.toml)"
+exits 3 guest suture propose goserver --advisories advisories --plan plan.toml --json
+json '.restarts[0].progress.failed == null'
+restart=$(jq --raw-output '.restarts[0].name' <<< "$OUT")
+exits 0 guest env HOME=/work/rob.home suture approve goserver --yes --reason 'The daemon has no peers.'
+exits 0 guest suture rollout start "$restart" --reason 'The window is open.'
+exits 0 guest timeout 10m suture rollout watch "$restart"
+eventually guest_answers fixed
 echo 'aarch64: all checks have passed'
