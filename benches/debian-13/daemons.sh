@@ -71,7 +71,8 @@ describe() {
       packages=(exim4-daemon-light) start=(exim4 -bdf -C "$PWD/exim.conf")
       printf '%s\n' "local_interfaces = 127.0.0.1.$port" 'primary_hostname = localhost' 'keep_environment =' 'acl_smtp_rcpt = accept' queue_only > exim.conf
       ;;
-    openssl) packages=(openssl) start=(openssl s_server -accept "127.0.0.1:$port" -cert cert.pem -key key.pem -cipher SUITEB128 -www) ;;
+    # It serves one connection at a time, so a probe has to wait for the idle client.
+    openssl) packages=(openssl) patience=10s start=(openssl s_server -accept "127.0.0.1:$port" -cert cert.pem -key key.pem -cipher SUITEB128 -www) ;;
     glibc) packages=(memcached) start=(memcached -u nobody -l 127.0.0.1 -p "$port") ;;
     sample) packages=(sample) start=(sample "$port") && publish_sample > sample.log 2>&1 ;;
     *) echo "debian-13: $1 is none of ${names[*]}" >&2 && exit 2 ;;
