@@ -1,5 +1,5 @@
 # The measurements. `make bench NAME=fleet` makes `bench-fleet`, and the first one is the default.
-BENCHES := bench-figures bench-fleet bench-kubernetes bench-groups bench-chain releases advisories packages updates go-fixes jvm-fixes
+BENCHES := bench-figures bench-fleet bench-kubernetes bench-groups bench-chain bench-scanners releases advisories packages updates go-fixes jvm-fixes
 .PHONY: $(BENCHES)
 
 bench-figures: setup ## the figures that the documents quote (about forty minutes; the first time twenty more, for builds)
@@ -35,6 +35,9 @@ bench-groups: setup ## etcd, CometBFT and ZooKeeper under load, patched live and
 	@PROFILE=release demo/run --etcd-module beside-restart
 	@PROFILE=release demo/run --cometbft beside-restart
 	@PROFILE=release demo/run --zookeeper beside-restart
+
+bench-scanners: setup ## the findings of a scan beside osv-scanner's, on imitated roots of three families (needs root; a minute)
+	@SUTURE=$$(scripts/build suture)/suture OSV_SCANNER=$$(scripts/foreign conda osv-scanner=2.2.2)/bin/osv-scanner benches/scanners
 
 bench-kubernetes: setup ## an agent with 100 pods, and a server with 100,000 instances (needs root; twenty minutes after the builds)
 	@programs=$$(PROFILE=release scripts/build suture); SUTURE=$$programs/suture benches/kubernetes

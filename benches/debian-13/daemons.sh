@@ -29,7 +29,7 @@ publish_sample() {
 }
 
 # Usage: describe NAME   Writes the daemon's settings into the current directory. The name is that of the source package.
-# Sets $packages, and the command $start, which stays in the foreground and listens on $port of loopback.
+# Sets $packages, and the command $start, which stays in the foreground and listens on $port of loopback. May set $patience.
 describe() {
   case $1 in
     dropbear) packages=(dropbear-bin) start=(dropbear -F -E -R -p "127.0.0.1:$port") ;;

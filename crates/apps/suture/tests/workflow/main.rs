@@ -75,6 +75,7 @@ scenarios! {
     fix_overview
     fix_packaged_jar
     fix_rpm_contents
+    fix_ubuntu_package
     identify_contents
     identify_upgraded
     join_groups
