@@ -1,6 +1,8 @@
 //! Runs the tests that a package's own rules run during its build. They have one outcome for all.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
 use std::time::Duration;
 
 use sha2::{Digest as _, Sha256};
@@ -44,6 +46,10 @@ pub fn test_package(order: PackageOrder<'_>, fix: Fix<'_>) -> Result<TestOutcome
                     outcome = TestOutcome::Passed;
                     break;
                 }
+                Err(BuildError::CommandFailed { log, .. }) if has_compiler_error(&log) => {
+                    outcome = not_run("it doesn't compile");
+                    break;
+                }
                 Err(BuildError::CommandFailed { .. }) => {}
                 Err(BuildError::Package(PackageError::TooSlow { .. })) => {
                     return fs::write(slow, "slow").map(|()| too_slow).map_err(failed());
@@ -54,4 +60,39 @@ pub fn test_package(order: PackageOrder<'_>, fix: Fix<'_>) -> Result<TestOutcome
         fs::write(known, serde_json::json!(outcome).to_string()).map_err(failed())?;
         Ok(outcome)
     })
+}
+
+fn has_compiler_error(log: &Path) -> bool {
+    let lines = fs::File::open(log).into_iter().flat_map(|file| BufReader::new(file).split(b'\n'));
+    lines.map_while(Result::ok).any(|line| is_compiler_error(&String::from_utf8_lossy(&line)))
+}
+
+/// GCC and clang give the line and the column of an error. A failed assertion has no column.
+fn is_compiler_error(line: &str) -> bool {
+    let has_column = |(place, _): (&str, &str)| {
+        place.rsplit(':').take(2).filter(|number| number.parse::<u32>().is_ok()).count() == 2
+    };
+    [": error: ", ": fatal error: "].iter().filter_map(|mark| line.split_once(mark)).any(has_column)
+        || ["error: ld returned", "error: linker command failed"].iter().any(|mark| line.contains(mark))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_of_the_compiler_is_told_from_a_failed_test() {
+        for (line, is_it) in [
+            ("tests/a.c:2:17: error: implicit declaration of function 'strict'", true),
+            ("tests/a.c:1:10: fatal error: new.h: No such file or directory", true),
+            ("collect2: error: ld returned 1 exit status", true),
+            ("clang: error: linker command failed with exit code 1", true),
+            ("tests/a.c:2:17: warning: unused variable 'error'", false),
+            ("tests/a.cc:12: error: expected equality of these values", false),
+            ("40F7:error:0A000126:SSL routines::unexpected eof", false),
+            ("make: *** [debian/rules:12: binary] Error 1", false),
+        ] {
+            assert_eq!(is_compiler_error(line), is_it, "{line}");
+        }
+    }
 }

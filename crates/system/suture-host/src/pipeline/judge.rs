@@ -111,11 +111,10 @@ impl<'a> Judge<'a> {
         }
         self.outcome = None;
         if let Some((part, fix)) = live.filter(|_| is_final) {
-            let mut ids = self.suite.tested(part);
-            ids.retain(|id| {
-                verdicts.iter().any(|own| own.id.as_ref() == Some(id) && own.state != State::NotInProgram)
-            });
-            if !ids.is_empty() {
+            let ids = self.suite.tested(part);
+            let is_tested = |own: &Verdict| own.id.as_ref().is_some_and(|id| ids.contains(id));
+            // The tests of a fix for another program come along, because the old ones may fail with it.
+            if verdicts.iter().any(|own| own.state != State::NotInProgram && is_tested(own)) {
                 let outcome = self.suite.after(fix, &ids, observer)?;
                 is_final = self.is_strict || outcome != Failed;
                 self.is_strict |= !is_final;

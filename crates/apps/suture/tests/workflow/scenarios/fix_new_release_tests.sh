@@ -33,7 +33,8 @@ release 1.0 'First release.'
 # The first three fixes call a function whose change can't go live.
 sed 's/long used/long limit, used/' upstream/tally.c > changed && commit tally.c < changed
 fix 1 tested.c s/open/closed/ "*tested() == 'c'"
-fix 2 untested.c s/open/closed/
+# This test doesn't link without its fix, so it never sees the vulnerability.
+fix 2 untested.c 's/open/closed/; s/^/int is_new = 1; /' '({ extern int is_new; is_new; })'
 fix 3 idle.c s/open/closed/ '*idle()'
 # No commit names the part of this one that is in a caller.
 sed 's/half(0)/half(1)/' upstream/caller.c > changed && commit caller.c < changed
