@@ -30,7 +30,8 @@ fn main() -> io::Result<()> {
     println!("cargo::rustc-check-cfg=cfg(linked_statically)");
     // Some compilers don't ask for one, and computing a substitute would delay each scan.
     argument("-Wl,--build-id");
-    if env::var("CARGO_CFG_TARGET_ARCH").is_ok_and(|cpu| cpu == "x86_64") {
+    let is_x86 = env::var("CARGO_CFG_TARGET_ARCH").is_ok_and(|cpu| cpu == "x86_64");
+    if is_x86 {
         argument("-Wl,--entry=suture_start");
     }
     if env::var_os("SUTURE_DYNAMIC").is_some() {
@@ -58,6 +59,11 @@ fn main() -> io::Result<()> {
     } else {
         argument("-static");
         argument("-no-pie");
+        // GCC's startup code calls these unless they are null, and libgcc then reads all of `.eh_frame` at each start.
+        // The unwinder finds the frames through `.eh_frame_hdr` all the same.
+        for name in ["__register_frame_info", "__deregister_frame_info"].into_iter().filter(|_| is_x86) {
+            argument(&format!("-Wl,--wrap={name},--defsym=__wrap_{name}=0"));
+        }
     }
     println!("cargo::rustc-cfg=linked_statically");
     // The archives need each other.

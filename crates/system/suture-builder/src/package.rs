@@ -273,7 +273,7 @@ impl<'a> Job<'a> {
         let fix = self.text(change)?;
         // Earlier releases have kept builds with other line numbers, which a reviewer wouldn't get.
         let fixed = Built::with_fix(root, &format!("{}-numbered", hex::encode(Sha256::digest(&fix))));
-        if let (Change::Patch(patch), false) = (change, fixed.exists()) {
+        if let (Change::Patch(patch), false) = (change, fixed.exists() || Built::as_shipped(root).exists()) {
             // A wrong patch is refused before anybody waits for the twin.
             patch::check(watch, &distribution.unpack(watch, root, package)?, &root.temporary(), patch)?;
         }

@@ -1,7 +1,8 @@
 //! Starts the daemons of Suture: as units of systemd, or else in the background.
 
 use std::fs::{self, File};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::io;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -183,11 +184,28 @@ pub(crate) fn reload() -> Result<(), Failure> {
 
 /// The place from which services can run this program without a new copy.
 pub(crate) fn present_program() -> Option<&'static str> {
-    let is_same = |path: &&str| {
-        !Path::new(path).is_symlink()
-            && fs::read(path).is_ok_and(|file| fs::read(THIS_PROGRAM).is_ok_and(|this| this == file))
-    };
-    [PACKAGED, INSTALLED].into_iter().find(is_same)
+    let is_this =
+        |path: &&str| !Path::new(path).is_symlink() && are_equal([path, THIS_PROGRAM]).unwrap_or(false);
+    [PACKAGED, INSTALLED].into_iter().find(is_this)
+}
+
+fn are_equal(paths: [&str; 2]) -> io::Result<bool> {
+    const PIECE: usize = 1 << 17;
+    let [one, other] = [File::open(paths[0])?, File::open(paths[1])?];
+    let [first, second] = [one.metadata()?, other.metadata()?];
+    if (first.dev(), first.ino()) == (second.dev(), second.ino()) || first.len() != second.len() {
+        return Ok(first.len() == second.len());
+    }
+    let [mut left, mut right] = [vec![0; PIECE], vec![0; PIECE]];
+    for start in (0..first.len()).step_by(PIECE) {
+        let len = usize::try_from(first.len() - start).map_or(PIECE, |rest| rest.min(PIECE));
+        one.read_exact_at(&mut left[..len], start)?;
+        other.read_exact_at(&mut right[..len], start)?;
+        if left[..len] != right[..len] {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Changes whenever somebody installs another file at [`INSTALLED`], even with the same content.
@@ -208,4 +226,22 @@ fn program() -> Result<&'static str, Failure> {
     let this = files::read(Path::new(THIS_PROGRAM), "this program")?;
     write(Path::new(INSTALLED), 0o755, this)?;
     write(Path::new(COPY_RECORD), 0o644, stamp().unwrap_or_default()).map(|()| INSTALLED)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_files_are_equal_only_up_to_their_last_byte() {
+        let here = tempfile::tempdir().unwrap();
+        let file = |name: &str, end: &[u8]| {
+            let path = here.path().join(name);
+            fs::write(&path, [&vec![7; 300_000], end].concat()).unwrap();
+            path.to_str().unwrap().to_owned()
+        };
+        let own = file("own", b"a");
+        let others = [own.clone(), file("copy", b"a"), file("changed", b"b"), file("longer", b"ab")];
+        assert_eq!(others.map(|other| are_equal([&own, &other]).unwrap()), [true, true, false, false]);
+    }
 }

@@ -12,7 +12,11 @@ if [ $$ != 1 ] || [ -z "${SCENARIO_DIRECTORY:-}" ]; then
   SCENARIO_DIRECTORY=$(mktemp -d -p /tmp)
   export SUTURE SCENARIO_DIRECTORY
   trap 'rmdir "$SCENARIO_DIRECTORY"' EXIT
-  unshare --pid --mount --net --uts --ipc --fork --kill-child --mount-proc bash "$(realpath "$0")" "$@" < /dev/null
+  # Each look at /proc/net/tcp walks a table of sockets. Since Linux 6.1, a namespace can give its children small ones.
+  SMALL_TABLES='echo 128 2> /dev/null > /proc/sys/net/ipv4/tcp_child_ehash_entries || true'
+  export SMALL_TABLES
+  unshare --net sh -c "$SMALL_TABLES"'; exec "$@"' sh \
+    unshare --pid --mount --net --uts --ipc --fork --kill-child --mount-proc bash "$(realpath "$0")" "$@" < /dev/null
   exit
 fi
 WORK=$SCENARIO_DIRECTORY
@@ -125,6 +129,7 @@ isolate_tmp
 isolate_files
 use_packaged_libraries
 isolate_environment
+sh -c "$SMALL_TABLES"
 ip link set lo up
 hostname node1
 cd "$WORK"

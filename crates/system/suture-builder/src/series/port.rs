@@ -405,14 +405,15 @@ mod tests {
         let web = series.difference.diffs["web.c"].clone();
         series.difference.diffs.extend([
             ("tests/web.sh".into(), web.clone()),
-            ("docs/web.txt".into(), web),
+            ("manual/web.txt".into(), web),
             ("tests/web.der".into(), b"Binary files differ\n".to_vec()),
         ]);
         let fix = |files: &[&str]| {
             let files = ["web.c"].iter().chain(files);
             Ok(files.map(|file| commit("Check", file, [NEW[0], OLD[1], OLD[2]])).collect())
         };
-        let fixes = [fix(&["tests/web.sh"]), fix(&["docs/web.txt"]), fix(&["tests/web.sh", "tests/web.der"])];
+        let fixes =
+            [fix(&["tests/web.sh"]), fix(&["manual/web.txt"]), fix(&["tests/web.sh", "tests/web.der"])];
         series.port((0..).map(|at: usize| at.to_string()).zip(fixes).collect()).unwrap();
         let [tested, documented, binary] =
             ["0", "1", "2"].map(|id| String::from_utf8(series.tests_of(&[id.into()].into())).unwrap());
