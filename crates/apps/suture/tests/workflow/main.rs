@@ -35,6 +35,7 @@ scenarios! {
     agent_config_map
     build_on_ubuntu
     fix_altered_patch
+    fix_apk_contents
     fix_beside_a_user
     fix_debian_package
     fix_debian_without_id
