@@ -19,6 +19,7 @@ use crate::Failure;
 
 /// After this time, no further port is tested for its confirmation.
 const CONFIRMING_TIME: Duration = Duration::from_mins(15);
+const UNTRIED: &str = "it was not run without the port";
 
 pub(super) struct Judge<'a> {
     suite: Suite<'a>,
@@ -143,13 +144,16 @@ impl<'a> Judge<'a> {
             reviews
                 .extend(confirmation.map(|own| (id.clone(), PortReview::new(own, Ok(Default::default())))));
             if let Some((after, _)) = self.outcome.as_ref().filter(|(_, ids)| ids.contains(id)) {
-                let is_evidence = matches!(excuse, Some(Confirmation::Test(_)));
-                let before =
-                    if is_evidence { Failed } else { not_run("it was not needed for the confirmation") };
-                tests.insert(
-                    id.clone(),
-                    vec![UpstreamTest { name: NAME.to_owned(), before, after: after.clone() }],
-                );
+                let (before, after) = match (&excuse, after) {
+                    (Some(Confirmation::Test(_)), _) => (Failed, after.clone()),
+                    // Only a failure without the port shows that the package's rules run these tests at all.
+                    (_, Passed) => (
+                        not_run(UNTRIED),
+                        not_run("the package builds, but its rules may not run these tests"),
+                    ),
+                    _ => (not_run(UNTRIED), after.clone()),
+                };
+                tests.insert(id.clone(), vec![UpstreamTest { name: NAME.to_owned(), before, after }]);
             }
         }
         (reviews, tests)

@@ -52,7 +52,7 @@ exits 3 suture fix cserver --yes --probation 1s --json
 states patched open open open patched
 json '.updates[0].ports | map_values(.confirmation.state) == {"CVE-2099-0001": "test", "CVE-2099-0005": "same-code"}'
 json '.updates[0].tests | map_values(.[0] | [.before.state, .after.state]) ==
-  {"CVE-2099-0001": ["failed", "passed"], "CVE-2099-0005": ["not-run", "passed"]}'
+  {"CVE-2099-0001": ["failed", "passed"], "CVE-2099-0005": ["not-run", "not-run"]}'
 json '.updates[0].fates["CVE-2099-0002"].why | contains("tally.c") and contains("--unconfirmed CVE-2099-0002")'
 json '.updates[0].fates["CVE-2099-0004"].why == "the backport fails upstream'\''s test suite, which the update passes"'
 answers 'closed open open open closed'
