@@ -15,6 +15,11 @@ suture diff --old shared/zookeeper/zookeeper.jar --new "$AARCH64/zookeeper/zooke
 go_library v1.0.0 vulnerable
 GOBIN='' GOARCH=arm64 go_daemon -trimpath
 cp go/bin/linux_arm64/goserver shared
+# The next release is built as a vendor does: in a checkout, stripped, and with a value from the linker.
+source=$(sed 's/answer.Text()+/answer.Text()+suffix+/; s/^func main/var suffix string\n&/' modules/example.org/goserver@v1.0.0/source.go)
+go_module example.org/goserver v1.1.0 'require example.org/answer v1.0.0' <<< "$source"
+cp -r modules/example.org/goserver@v1.1.0 checkout
+GOARCH=arm64 go build -C checkout -mod=mod -trimpath -ldflags='-s -w -X main.suffix=!' -o "$WORK/shared/vendor/goserver"
 advisory GO-2099-0001 Go example.org/answer 0 1.0.1
 EDIT='.affected[0].ecosystem_specific.imports = [{path: "example.org/answer", symbols: ["Absent"]}]' \
   advisory GO-2099-0002 Go example.org/answer 0 1.0.1
@@ -129,8 +134,11 @@ exits 3 suture propose goserver --plan plan.toml --json
 prints 'rehearsing the restart of goserver'
 prints 'propose its restart on a machine with that CPU'
 
-echo '== The guest can, with a server of its own.'
+echo "== The guest can, with a server of its own, also for a vendor's build."
 exits 0 guest suture leave --yes
+guest sh -c 'kill "$(cat /run/respawn)"'
+guest_daemon respawn /work/vendor/goserver
+eventually guest_answers 'vulnerable!'
 for name in ann rob; do exits 0 guest sh -c "mkdir $name.home && suture key new -o $name --no-passphrase --comment $name"; done
 exits 0 guest suture init --json --me ann --key ann --reviewer rob.pub --listen 127.0.0.1:7444 --no-builder
 node_token=$(token_in .node_line) person_token=$(token_in .person_line)
@@ -144,5 +152,5 @@ restart=$(jq --raw-output '.restarts[0].name' <<< "$OUT")
 exits 0 guest env HOME=/work/rob.home suture approve goserver --yes --reason 'The daemon has no peers.'
 exits 0 guest suture rollout start "$restart" --reason 'The window is open.'
 exits 0 guest timeout 10m suture rollout watch "$restart"
-eventually guest_answers fixed
+eventually guest_answers 'fixed!'
 echo 'aarch64: all checks have passed'

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use object::read::elf::{FileHeader, ProgramHeader, Rela, SectionHeader};
 use object::{LittleEndian, elf};
 
+use crate::Cpu;
 use crate::compressed;
 use crate::error::ElfError;
 use crate::imports::{self, Import, Slot};
@@ -23,6 +24,7 @@ const ENDIAN: LittleEndian = LittleEndian;
 #[derive(Debug)]
 pub struct Build<'d> {
     file: &'d [u8],
+    cpu: Cpu,
     kind: BuildKind,
     entry: u64,
     segments: Vec<Segment>,
@@ -75,20 +77,16 @@ pub struct Segment {
 impl<'d> Build<'d> {
     /// Reads the tables of the file `data`. Fails for anything but a linked x86-64 ELF file.
     pub fn parse(data: &'d [u8]) -> Result<Self, ElfError> {
-        let header = header(data, &[elf::EM_X86_64.0])?;
-        let mut build = Self::without_code(header, data)?;
-        build.read_relocations(&header.sections(ENDIAN, data)?, data)?;
-        build.slots = linkage::slots(&build);
-        build.stubs = linkage::stubs(&build);
-        Ok(build)
+        Self::parse_for(data, &[Cpu::X86_64])
     }
 
-    /// Reads only its sections, segments and symbols. These are the same for aarch64, so it takes such a file too.
-    pub fn parse_layout(data: &'d [u8]) -> Result<Self, ElfError> {
-        Self::without_code(header(data, &[elf::EM_X86_64.0, elf::EM_AARCH64.0])?, data)
+    /// The same for a file that is only identified or rebuilt. One for aarch64 has no slots and stubs.
+    pub fn parse_any_cpu(data: &'d [u8]) -> Result<Self, ElfError> {
+        Self::parse_for(data, &[Cpu::X86_64, Cpu::Aarch64])
     }
 
-    fn without_code(header: &'d Header, data: &'d [u8]) -> Result<Self, ElfError> {
+    fn parse_for(data: &'d [u8], cpus: &[Cpu]) -> Result<Self, ElfError> {
+        let (header, cpu) = header(data, cpus)?;
         let sections_table = header.sections(ENDIAN, data)?;
         let mut sections = Vec::with_capacity(sections_table.len());
         for (index, raw) in sections_table.enumerate() {
@@ -120,6 +118,7 @@ impl<'d> Build<'d> {
         let interpreted = segments.iter().any(|s| s.kind == elf::PT_INTERP.0);
         let mut build = Self {
             file: data,
+            cpu,
             kind: kind(header, interpreted, &sections, data)?,
             entry: header.e_entry(ENDIAN),
             by_address: by_address(&symbols),
@@ -138,7 +137,17 @@ impl<'d> Build<'d> {
             interpreted,
         };
         build.id = build.find_build_id();
+        build.read_relocations(&sections_table, data)?;
+        if cpu == Cpu::X86_64 {
+            build.slots = linkage::slots(&build);
+            build.stubs = linkage::stubs(&build);
+        }
         Ok(build)
+    }
+
+    /// The CPU of its code.
+    pub fn cpu(&self) -> Cpu {
+        self.cpu
     }
 
     /// How it is mapped.
@@ -362,19 +371,19 @@ impl<'d> Build<'d> {
     }
 }
 
-fn header<'d>(data: &'d [u8], machines: &[u16]) -> Result<&'d Header, ElfError> {
+fn header<'d>(data: &'d [u8], cpus: &[Cpu]) -> Result<(&'d Header, Cpu), ElfError> {
     let ident = data.get(..20).ok_or_else(|| ElfError::Malformed("it ends within its header".to_owned()))?;
     if !ident.starts_with(b"\x7fELF") {
         return Err(ElfError::Malformed("it does not begin with the ELF mark".to_owned()));
     }
     let machine = u16::from_le_bytes([ident[18], ident[19]]);
-    if ident[4] != elf::ELFCLASS64.0 || ident[5] != elf::ELFDATA2LSB.0 || !machines.contains(&machine) {
+    let Some(cpu) = Cpu::of_file(ident).filter(|cpu| cpus.contains(cpu)) else {
         let bits = if ident[4] == elf::ELFCLASS64.0 { 64 } else { 32 };
         let name =
             if machine == elf::EM_AARCH64.0 { "aarch64".to_owned() } else { format!("machine {machine}") };
         return Err(ElfError::WrongArchitecture(format!("{name} with {bits} bits")));
-    }
-    Ok(Header::parse(data)?)
+    };
+    Ok((Header::parse(data)?, cpu))
 }
 
 fn kind(

@@ -8,6 +8,7 @@
 pub mod arch;
 pub mod build;
 mod compressed;
+mod cpu;
 pub mod debug;
 pub mod error;
 pub mod frames;
@@ -24,6 +25,7 @@ pub mod symbols;
 pub mod twin;
 
 pub use build::{Build, BuildKind, Section, Segment};
+pub use cpu::Cpu;
 pub use error::ElfError;
 pub use imports::{Import, Slot};
 pub use linkage_name::demangle;

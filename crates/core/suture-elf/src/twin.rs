@@ -159,7 +159,7 @@ fn text(shipped: &[u8], twin: &[u8], at: usize) -> Option<(String, usize)> {
 /// Returns the twin's file with the shipped build-id, so that deltas made from it match processes
 /// that run the shipped build. `None` if a build-id is missing or the lengths differ.
 pub fn with_build_id_of(shipped: &Build<'_>, twin: &[u8]) -> Option<Vec<u8>> {
-    let build = Build::parse(twin).ok()?;
+    let build = Build::parse_any_cpu(twin).ok()?;
     let mut file = None;
     for note in [BUILD_ID, GO_BUILD_ID].into_iter().filter_map(|name| shipped.section(name)) {
         let own = build.section(note.name).filter(|own| own.data.len() == note.data.len())?.data;

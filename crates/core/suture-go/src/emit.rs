@@ -264,7 +264,8 @@ impl Emitter<'_, '_> {
         for reference in &new.symbol(id).references {
             let offset = u64::from(reference.offset);
             let (kind, addend) = match reference.form {
-                Form::FunctionData => continue,
+                // A comparison takes no build for aarch64.
+                Form::FunctionData | Form::Branch | Form::Page => continue,
                 Form::Address => (RelocationKind::Abs64, 0),
                 Form::Address32 => (RelocationKind::Abs32Signed, 0),
                 Form::Relative => (RelocationKind::Pc32, 4),

@@ -1,14 +1,12 @@
 //! Lists the functions of any Go build from the runtime's table (`pcHeader` in `runtime/symtab.go`), which survives stripping.
 
-use suture_elf::Build;
+use suture_elf::{Build, Cpu};
 
 use crate::bytes::Reader;
 use crate::debug::Facts;
 use crate::error::GoError;
 use crate::module::{Module, Table, pointer, rest};
 
-/// The header after the byte that tells its version.
-const MAGIC: &[u8] = b"\xff\xff\xff\0\0\x01\x08";
 /// The version of Go 1.18 and 1.19, and that of all later ones.
 const VERSIONS: [u8; 2] = [0xf0, 0xf1];
 /// The offsets in `runtime._func`.
@@ -45,6 +43,14 @@ pub struct Listed<'d> {
     pub start_line: Option<u32>,
 }
 
+/// The header after the byte that tells its version. It has the sizes of the shortest instruction and of a pointer.
+fn magic(cpu: Cpu) -> &'static [u8] {
+    match cpu {
+        Cpu::X86_64 => b"\xff\xff\xff\0\0\x01\x08",
+        Cpu::Aarch64 => b"\xff\xff\xff\0\0\x04\x08",
+    }
+}
+
 impl<'d> FunctionTable<'d> {
     /// `None` if the build has no table of Go 1.18 or later.
     pub fn of(build: &Build<'d>) -> Option<Self> {
@@ -56,13 +62,16 @@ impl<'d> FunctionTable<'d> {
         // An external linker merges the table of position-independent code into another section.
         let merged = build.section(".data.rel.ro")?;
         let mut words = (merged.address..).step_by(8).zip(merged.data.as_chunks::<8>().0);
-        words.find_map(|(address, word)| word.ends_with(MAGIC).then(|| Self::at(build, address))?)
+        words.find_map(|(address, word)| {
+            word.ends_with(magic(build.cpu())).then(|| Self::at(build, address))?
+        })
     }
 
     fn at(build: &Build<'d>, address: u64) -> Option<Self> {
         let bytes = rest(build, address).0;
-        let version =
-            *bytes.first().filter(|version| VERSIONS.contains(version) && bytes[1..].starts_with(MAGIC))?;
+        let version = *bytes
+            .first()
+            .filter(|version| VERSIONS.contains(version) && bytes[1..].starts_with(magic(build.cpu())))?;
         let word = |index: usize| usize::try_from(Reader::at(bytes, 8 * index).u64()?).ok();
         let part = |index| bytes.get(word(index)?..word(index + 1)?);
         Some(Self {

@@ -11,6 +11,7 @@ mod trace;
 use rustc_hash::FxHashSet;
 use suture_elf::Build;
 
+use crate::arch::aarch64;
 use crate::bytes::Reader;
 use crate::debug::Facts;
 use crate::error::GoError;
@@ -95,11 +96,14 @@ pub(crate) enum Form {
     FromConstants,
     /// No field: `offset` is the index of one of a function's data, such as a stack map.
     FunctionData,
+    /// On aarch64: a call or a jump, and two instructions with a page and an offset in it.
+    Branch,
+    Page,
 }
 
 const KINDS: [Kind; 6] =
     [Kind::Function, Kind::Variable, Kind::Constant, Kind::Type, Kind::Itab, Kind::Foreign];
-const FORMS: [Form; 7] = [
+const FORMS: [Form; 9] = [
     Form::Address,
     Form::Address32,
     Form::Relative,
@@ -107,6 +111,8 @@ const FORMS: [Form; 7] = [
     Form::FromTypes,
     Form::FromConstants,
     Form::FunctionData,
+    Form::Branch,
+    Form::Page,
 ];
 
 impl Reference {
@@ -114,7 +120,7 @@ impl Reference {
     pub(crate) fn field(&self) -> Option<(usize, usize)> {
         let len = match self.form {
             Form::FunctionData => return None,
-            Form::Address => 8,
+            Form::Address | Form::Page => 8,
             _ => 4,
         };
         Some((self.offset as usize, self.offset as usize + len))
@@ -141,10 +147,10 @@ pub struct Package<'d> {
 /// Returns the build `file` with its link map. If it was linked with `-s` or `-w`, `whole` is a link without them.
 pub fn add(file: &[u8], whole: Option<&[u8]>, packages: &[Package<'_>]) -> Result<Vec<u8>, GoError> {
     let damaged = || GoError::damaged("the file");
-    let lacking = |whole| section::lacking(&Build::parse(file).ok()?, whole);
+    let lacking = |whole| section::lacking(&Build::parse_any_cpu(file).ok()?, whole);
     let lacking = whole.map_or(Some(Vec::new()), lacking).ok_or_else(damaged)?;
     let file = section::append(file, lacking).ok_or_else(damaged)?;
-    let build = Build::parse(&file).map_err(|_| damaged())?;
+    let build = Build::parse_any_cpu(&file).map_err(|_| damaged())?;
     let module = Module::read(&build, &Facts::read(&build)?)?;
     let map = trace::trace(&build, &module, &archive::Objects::read(packages)?)?;
     with_section(&file, SECTION, map.encode()).ok_or_else(damaged)
@@ -172,6 +178,8 @@ impl Module<'_> {
             Form::Address => pointer(build, field)?,
             Form::Address32 | Form::FunctionData => word()?.into(),
             Form::Relative => (field + 4).wrapping_add_signed(word()?.cast_signed().into()),
+            Form::Branch => aarch64::target(build.read(field, 4)?, field)?,
+            Form::Page => aarch64::target(build.read(field, 8)?, field)?,
             Form::FromText => self.text.wrapping_add(offset()?),
             Form::FromTypes => self.types.start.wrapping_add(offset()?),
             Form::FromConstants => self.constants.wrapping_add(offset()?),

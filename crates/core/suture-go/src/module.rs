@@ -4,7 +4,6 @@ use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 use suture_elf::Build;
-use suture_elf::relocations::kind::RELATIVE;
 
 use crate::bytes::Reader;
 use crate::debug::Facts;
@@ -67,7 +66,9 @@ pub(crate) struct Module<'d> {
 pub(crate) fn pointer(build: &Build<'_>, address: u64) -> Option<u64> {
     let relocations = build.dynamic_relocations();
     match relocations.binary_search_by_key(&address, |relocation| relocation.address) {
-        Ok(at) if relocations[at].kind == RELATIVE => Some(relocations[at].addend.cast_unsigned()),
+        Ok(at) if relocations[at].kind == build.cpu().relative() => {
+            Some(relocations[at].addend.cast_unsigned())
+        }
         Ok(_) => Some(0),
         Err(_) => build.read_u64(address),
     }

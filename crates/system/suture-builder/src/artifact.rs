@@ -35,7 +35,7 @@ pub(crate) fn take(
     check_runtime(artifact, &content)?;
     let content = with_link_map(&scratch.links(), scratch.sandbox(), content)?;
     let build = (!is_jar(&content))
-        .then(|| Build::parse(&content))
+        .then(|| if go::is_go(&content) { Build::parse_any_cpu(&content) } else { Build::parse(&content) })
         .transpose()
         .map_err(|error| BuildError::NotABuild { artifact: artifact.to_owned(), why: error.to_string() })?;
     if earlier.is_some() && earlier == made_at(scratch, artifact) {

@@ -88,7 +88,11 @@ pub(crate) struct Links {
 }
 
 pub(crate) fn is_go(content: &[u8]) -> bool {
-    Runtime::of_file(content) == Some(Runtime::Go)
+    let runtime = match Build::parse_any_cpu(content) {
+        Ok(build) if !build.sections().is_empty() => Runtime::of_build(&build),
+        _ => Runtime::of_file(content),
+    };
+    runtime == Some(Runtime::Go)
 }
 
 /// The build with the link map in the old side of a comparison, which may be the running program with its twin.
@@ -146,11 +150,13 @@ exec {real} "$@"
     pub(crate) fn complete(&self, content: &[u8], sandbox: Option<&Sandbox>) -> io::Result<Option<Vec<u8>>> {
         let read =
             |path: &Path| sandbox.map_or_else(|| fs::read(self.outside(path)), |sandbox| sandbox.read(path));
-        let made = Build::parse(content).map_err(io::Error::other)?;
+        let made = Build::parse_any_cpu(content).map_err(io::Error::other)?;
         for link in fs::read_dir(self.outside(&self.directory).join("links")).into_iter().flatten() {
             let link = self.directory.join("links").join(link?.file_name());
             let Ok(program) = read(&link.join("program")) else { continue };
-            if !Build::parse(&program).is_ok_and(|program| twin::differences(&made, &program).is_empty()) {
+            if !Build::parse_any_cpu(&program)
+                .is_ok_and(|program| twin::differences(&made, &program).is_empty())
+            {
                 continue;
             }
             let list = String::from_utf8(read(&link.join("packages"))?).map_err(io::Error::other)?;

@@ -15,7 +15,7 @@ pub(crate) fn as_twin(made: &[u8], running: &[u8]) -> Option<Vec<u8>> {
     if let Some([own, its]) = jars(made, running) {
         return own.difference(&its).is_none().then(|| running.to_vec());
     }
-    let (build, running) = (Build::parse(made).ok()?, Build::parse(running).ok()?);
+    let (build, running) = (Build::parse_any_cpu(made).ok()?, Build::parse_any_cpu(running).ok()?);
     let is_twin =
         Runtime::of_build(&build) == Some(Runtime::Go) && twin::differences(&running, &build).is_empty();
     twin::with_build_id_of(&running, made).filter(|_| is_twin)
@@ -34,8 +34,10 @@ pub(crate) fn difference(made: &[u8], running: &[u8]) -> Option<String> {
         );
     }
     let [own, its] = [made, running].map(|file| notes::identity(file).and_then(|identity| identity.build_id));
-    let Ok(running) = Build::parse(running) else { return Some("it is not a linked program".to_owned()) };
-    let made = Build::parse(made).ok()?;
+    let Ok(running) = Build::parse_any_cpu(running) else {
+        return Some("it is not a linked program".to_owned());
+    };
+    let made = Build::parse_any_cpu(made).ok()?;
     if own.is_some() && own == its {
         return None;
     }
@@ -73,7 +75,7 @@ fn sections(made: &Build<'_>, running: &Build<'_>) -> Vec<String> {
 
 /// Describes a difference in the settings of two builds.
 pub(crate) fn settings(made: &[u8], running: &[u8]) -> Option<String> {
-    options(&Build::parse(made).ok()?, &Build::parse(running).ok()?)
+    options(&Build::parse_any_cpu(made).ok()?, &Build::parse_any_cpu(running).ok()?)
 }
 
 /// Describes a difference in compiler or options, from the debug information.

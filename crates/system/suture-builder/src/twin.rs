@@ -88,7 +88,7 @@ impl Builds {
 pub(crate) fn proof(made: &[u8], running: Option<&[u8]>) -> Option<Proof> {
     let running =
         running.filter(|running| crate::go::is_go(made) && running::as_twin(made, running).is_none())?;
-    let proof = Proof::of(&Build::parse(made).ok()?, &Build::parse(running).ok()?);
+    let proof = Proof::of(&Build::parse_any_cpu(made).ok()?, &Build::parse_any_cpu(running).ok()?);
     tracing::debug!(proof = ?proof.as_ref().map(|proof| (&proof.differing, &proof.extra, proof.unproven.len())));
     proof.ok()
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use suture_bundle::update::{BuildChange, File, Packaging, Release, Update, Versions};
 use suture_classes::jar::{self, Jar};
+use suture_elf::Cpu;
 use suture_elf::notes::identity;
 use suture_os::command::{self, Leftovers};
 
@@ -228,6 +229,11 @@ pub fn builds(
         }
     }
     Ok(all)
+}
+
+/// The CPU of a program that this machine can't run.
+pub fn other_cpu(program: &[u8]) -> Option<&'static str> {
+    Cpu::of_file(program).map(Cpu::name).filter(|cpu| *cpu != std::env::consts::ARCH)
 }
 
 fn file_name(path: &Path) -> String {

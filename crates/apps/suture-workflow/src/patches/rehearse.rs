@@ -247,19 +247,14 @@ fn of_old_files(
     Ok(Rehearsal { settings: settings.ok_or_else(unknown)?, warning })
 }
 
-/// Go builds a program for any CPU, but a rehearsal has to run it. Its CPU is `e_machine` in the ELF header.
+/// Go builds a program for any CPU, but a rehearsal has to run it.
 fn require_own_cpu(program: &[u8]) -> Result<(), Failure> {
-    let cpu = match program.strip_prefix(b"\x7fELF").and_then(|rest| rest.get(14..16)) {
-        Some([62, 0]) => "x86_64",
-        Some([183, 0]) => "aarch64",
-        _ => return Ok(()),
-    };
-    if cpu == std::env::consts::ARCH {
-        return Ok(());
+    match suture_builder::update::other_cpu(program) {
+        Some(cpu) => Err(Failure::unexpected(format!(
+            "the program is for {cpu}; propose its restart on a machine with that CPU"
+        ))),
+        None => Ok(()),
     }
-    Err(Failure::unexpected(format!(
-        "the program is for {cpu}; propose its restart on a machine with that CPU"
-    )))
 }
 
 /// Rehearses as this file says.

@@ -103,11 +103,7 @@ impl Checkout {
         file: &LoadedFile,
         advisories: &Advisories,
     ) -> (Rebuild, Vec<FoundVersion>) {
-        let is_for_arm = file.linked.as_ref().is_some_and(|linked| linked.arch == "arm64");
-        let mut obstacle = (is_for_arm && !self.0.is_empty()).then(|| {
-            "it was built in a checkout, and Suture repeats such a build only for x86-64".to_owned()
-        });
-        let (mut file, mut shown) = (file.clone(), Vec::new());
+        let (mut file, mut shown, mut obstacle) = (file.clone(), Vec::new(), None);
         for Identified { module, versions, evidence, is_recorded, is_published } in self.0.iter().rev() {
             let gap = file.gaps.iter().position(|gap| gap.subject == *module);
             let stated = file

@@ -84,6 +84,7 @@ scenarios! {
     people
     rehearse_elsewhere
     restart_go
+    restart_go_aarch64
     restart_jars
     restart_packages
     restart_rpm

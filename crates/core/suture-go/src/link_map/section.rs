@@ -42,7 +42,7 @@ fn table(file: &[u8]) -> Option<&[[u8; HEADER_LEN]]> {
 ///
 /// Go 1.19 puts the names of the sections among the constants. So the sections after those lie elsewhere in the two links.
 pub(super) fn lacking<'a>(stripped: &Build<'_>, whole: &'a [u8]) -> Option<Vec<Added<'a>>> {
-    let (build, headers) = (Build::parse(whole).ok()?, table(whole)?);
+    let (build, headers) = (Build::parse_any_cpu(whole).ok()?, table(whole)?);
     let is_wanted = |name: &str| name.starts_with(".debug_") || [".symtab", ".strtab"].contains(&name);
     let sections = build
         .sections()

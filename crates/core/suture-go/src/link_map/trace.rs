@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
-use suture_elf::{Build, SymbolKind};
+use suture_elf::{Build, Cpu, SymbolKind};
 
 use super::archive::{Definition, Meant, Objects, Relocation};
 use super::interfaces::Calls;
 use super::{Form, Id, Kind, LinkMap, Reference, Symbol};
+use crate::arch::aarch64;
 use crate::bytes::equal_outside;
 use crate::error::GoError;
 use crate::module::{INLINE_TREE, Module};
@@ -173,12 +174,21 @@ impl<'d> Tracer<'_, 'd> {
             (start.saturating_sub(before), start + usize::from(relocation.size))
         };
         let linked = self.build.read(address, definition.size.into()).unwrap_or_default();
+        // On aarch64 a field is a whole instruction, and may be all that a wrapper has.
+        let has_branches = || {
+            definition.relocations().into_iter().map(field).all(|(start, end)| {
+                let [own, its] =
+                    [definition.data, linked].map(|code| code.get(start..end).unwrap_or_default());
+                !aarch64::is_branch(own) || aarch64::differ_only_in_target(own, its)
+            })
+        };
         // A variable of C is declared in Go as one byte, and lies outside of Go's variables.
         let is_of_c = definition.size > 0 && linked.is_empty() && !self.module.is_variable(address);
         !is_of_c
             && u64::from(definition.size) <= section.size - (address - section.address)
             && (definition.size == 0 || section.is_code() == definition.is_function())
             && equal_outside(definition.data, linked, definition.relocations().into_iter().map(field))
+            && (self.build.cpu() != Cpu::Aarch64 || !definition.is_function() || has_branches())
     }
 
     fn place(&mut self, definition: Definition<'d>, address: u64, is_function_data: bool) -> Id {
@@ -244,7 +254,18 @@ impl<'d> Tracer<'_, 'd> {
                 let meant = relocation.target.and_then(|link| self.objects.meant(definition.object, link));
                 let meant = meant.ok_or_else(|| untraced(field))?;
                 let form =
-                    form(&definition, relocation, &meant, is_function_data).ok_or_else(|| untraced(field))?;
+                    if self.build.cpu() == Cpu::Aarch64 && definition.is_function() && !relocation.is_address
+                    {
+                        if meant.name == aarch64::THREAD_VARIABLE {
+                            continue;
+                        }
+                        let code = self.build.read(field, relocation.size.into());
+                        let known = code.and_then(|code| aarch64::target(code, field));
+                        known.map(|_| if relocation.size == 4 { Form::Branch } else { Form::Page })
+                    } else {
+                        form(&definition, relocation, &meant, is_function_data)
+                    };
+                let form = form.ok_or_else(|| untraced(field))?;
                 let Some(to) = self.linked(field, form, relocation) else { continue };
                 let target = self.locate(&meant, to, false).ok_or_else(|| untraced(to))?;
                 references.push(Reference {
@@ -289,7 +310,7 @@ impl<'d> Tracer<'_, 'd> {
             Form::FromText | Form::FromTypes | Form::FromConstants => {
                 self.build.read(field, 4) == Some(&[0; 4])
             }
-            Form::Address32 | Form::FunctionData | Form::Relative => false,
+            Form::Address32 | Form::FunctionData | Form::Relative | Form::Branch | Form::Page => false,
         };
         (!relocation.is_weak || !is_zero).then(|| value.wrapping_sub(relocation.addend.cast_unsigned()))
     }

@@ -5,9 +5,9 @@
 //! constants and types hold too.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use suture_elf::Build;
+use suture_elf::{Build, Cpu};
 
-use crate::arch;
+use crate::arch::{self, aarch64};
 use crate::bytes::equal_outside;
 use crate::descriptor::{Descriptor, ITAB_METHODS, POINTER};
 use crate::link_map::{Form, Id, Kind, Reference};
@@ -193,10 +193,20 @@ impl Search<'_, '_> {
                 if frames[0] != frames[1] {
                     return false;
                 }
-                if !equal_outside(own, its, fields.iter().copied()) {
-                    return self.differs_in_thread_offset([own, its], fields);
-                }
-                return true;
+                let is_equal = equal_outside(own, its, fields.iter().copied());
+                return match self.build.cpu() {
+                    Cpu::X86_64 => is_equal || self.differs_in_thread_offset([own, its], fields),
+                    Cpu::Aarch64 => {
+                        let in_code = symbol
+                            .references
+                            .iter()
+                            .filter(|own| matches!(own.form, Form::Branch | Form::Page));
+                        is_equal
+                            && in_code.filter_map(Reference::field).all(|(start, end)| {
+                                aarch64::differ_only_in_target(&own[start..end], &its[start..end])
+                            })
+                    }
+                };
             }
             Kind::Type => {
                 let methods = Descriptor::of(twin, id).methods();

@@ -95,7 +95,7 @@ impl Recipe<'_> {
     ) -> Vec<Identified> {
         let local = self.local_modules();
         let is_needed = local.iter().any(|module| !stated.contains_key(module.path));
-        let Some(build) = is_needed.then(|| Build::parse_layout(self.program).ok()).flatten() else {
+        let Some(build) = is_needed.then(|| Build::parse_any_cpu(self.program).ok()).flatten() else {
             return Vec::new();
         };
         let mut functions = BTreeMap::<_, Vec<_>>::new();

@@ -55,12 +55,7 @@ impl<'d> Recipe<'d> {
 
     /// The same for a program that is only identified or replaced, and so may be for aarch64.
     pub fn of_any_cpu(program: &'d [u8]) -> Result<Self, BuildError> {
-        Self::read(program, Build::parse_layout(program))
-    }
-
-    /// Whether it is for aarch64, where no twin can be proven function by function.
-    pub(crate) fn is_for_arm(&self) -> bool {
-        self.info.setting("GOARCH") == Some("arm64")
+        Self::read(program, Build::parse_any_cpu(program))
     }
 
     fn read(program: &'d [u8], build: Result<Build<'d>, ElfError>) -> Result<Self, BuildError> {
@@ -230,7 +225,10 @@ impl<'d> Recipe<'d> {
         end: &str,
     ) -> Result<String, BuildError> {
         settings.insert(0, ("GOTOOLCHAIN", self.info.toolchain().to_owned()));
-        settings.extend(self.is_for_arm().then(|| ("GOARCH", "arm64".to_owned())));
+        // Commands for x86-64 are stored without it.
+        settings.extend(
+            self.info.setting("GOARCH").filter(|cpu| *cpu == "arm64").map(|cpu| ("GOARCH", cpu.to_owned())),
+        );
         let words = |are_flags: bool| {
             let chosen = settings.iter().filter(move |(name, _)| name.starts_with('-') == are_flags);
             chosen.map(|(name, value)| format!("{name}={}", plain_or_quoted(value)))

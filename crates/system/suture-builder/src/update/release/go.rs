@@ -4,7 +4,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use semver::Version;
-use suture_elf::Build;
 use suture_fleet_api::software::Component;
 
 use crate::go::modules::{STANDARD, fetch, number, spelt};
@@ -133,23 +132,6 @@ fn recorded_command(recipe: &Recipe<'_>, on_step: &mut dyn FnMut(&str)) -> Resul
     }
     recipe.write_tree(tree.path())?;
     on_step("rebuilding the running release, to find its linker options");
-    if recipe.is_for_arm() {
-        let (main, _) = recipe.modules()[0];
-        let made = compile(
-            recipe,
-            tree.path(),
-            (main.path, main.version),
-            recipe.info.toolchain(),
-            &recipe.stamped_command(false, &[])?,
-        )?;
-        return if has_same_contents(&made, recipe.program) {
-            recipe.stamped_command(false, &[])
-        } else {
-            Err(failed(
-                "a new build of its running release differs from it, and Suture can find linker options only for x86-64",
-            ))
-        };
-    }
     let builds =
         Builds::start_sandboxed(order(tree.path(), &run, &recipe.artifact(), recipe), b"", &mut |_| ())?;
     match builds.proof.as_ref().map(|proof| (&proof.other_data, &proof.stamps)) {
@@ -160,16 +142,6 @@ fn recorded_command(recipe: &Recipe<'_>, on_step: &mut dyn FnMut(&str)) -> Resul
         Some((None, stamps)) if !recipe.is_repeatable() => recipe.stamped_command(false, stamps),
         _ => Ok(builds.run),
     }
-}
-
-/// Whether two programs have the same loaded sections, apart from their build-ids.
-fn has_same_contents(one: &[u8], other: &[u8]) -> bool {
-    let contents = |program| {
-        let build = Build::parse_layout(program).ok()?;
-        let loaded = build.sections().iter().filter(|own| own.address != 0 && !own.name.starts_with(".note"));
-        Some(loaded.map(|own| (own.address, own.data)).collect::<Vec<_>>())
-    };
-    contents(one).is_some_and(|own| Some(own) == contents(other))
 }
 
 /// Gives the new version to each `-X` that has stated the old one.
