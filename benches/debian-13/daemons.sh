@@ -69,7 +69,8 @@ describe() {
       ;;
     exim4)
       packages=(exim4-daemon-light) start=(exim4 -bdf -C "$PWD/exim.conf")
-      printf '%s\n' "local_interfaces = 127.0.0.1.$port" 'primary_hostname = localhost' 'keep_environment =' 'acl_smtp_rcpt = accept' queue_only > exim.conf
+      printf '%s\n' "local_interfaces = 127.0.0.1.$port" 'primary_hostname = localhost' 'keep_environment =' 'acl_smtp_rcpt = accept' \
+        'acl_smtp_data = data' queue_only 'begin acl' data: 'deny message = $h_subject:' > exim.conf
       ;;
     # It serves one connection at a time, so a probe has to wait for the idle client.
     openssl) packages=(openssl) patience=10s start=(openssl s_server -accept "127.0.0.1:$port" -cert cert.pem -key key.pem -cipher SUITEB128 -www) ;;

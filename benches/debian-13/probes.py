@@ -6,6 +6,7 @@ Usage: probes.py NAME [PORT ID]   Lists the ids, or prints `vulnerable` or `clos
 import base64
 import ctypes
 import select
+import smtplib
 import socket
 import struct
 import subprocess
@@ -167,6 +168,20 @@ def haproxy_preface(port: int) -> bool:
         return peer.recv(4096)[3:4] == bytes([SETTINGS])
 
 
+def exim_charset(port: int) -> bool:
+    """The buffer of a header is used although the conversion of its character set has failed."""
+
+    def expands(charset: str) -> bytes:
+        with smtplib.SMTP("127.0.0.1", port, "localhost", 10) as peer:
+            peer.ehlo()
+            peer.mail("a@localhost")
+            peer.rcpt("b@localhost")
+            return peer.data(f"Subject: =?{charset}?Q?text?=\r\n\r\n")[1]
+
+    assert expands("iso-8859-2") == b"text"
+    return expands("unknown") == b"text"
+
+
 def sample_prefix(port: int) -> bool:
     """The start of the password is accepted."""
     with connect(port) as peer, peer.makefile("rb") as lines:
@@ -177,6 +192,7 @@ def sample_prefix(port: int) -> bool:
 
 PROBES: dict[str, dict[str, Callable[[int], bool]]] = {
     "sample": {"CVE-2099-0001": sample_prefix},
+    "exim4": {"CVE-2026-141382": exim_charset},
     "nsd": {"CVE-2026-18664": nsd_range},
     "openssl": {"CVE-2026-35190": openssl_suite_b},
     "openvpn": {"CVE-2026-84790": openvpn_subject, "CVE-2026-135412": openvpn_serial},

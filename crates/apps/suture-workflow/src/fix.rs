@@ -44,8 +44,9 @@ use crate::scan::{Data, Scanned, Scanner};
 use suture_proposal::advisories::Advisories;
 
 /// An id that begins so is taken for one, even if no advisory has it.
-const ID_PREFIXES: [&str; 11] =
-    ["CVE-", "GHSA-", "GO-2", "RUSTSEC-", "DSA-", "DLA-", "USN-", "RHSA-", "ALSA-2", "RLSA-", "ALAS2"];
+const ID_PREFIXES: [&str; 12] = [
+    "CVE-", "GCVE-", "GHSA-", "GO-2", "RUSTSEC-", "DSA-", "DLA-", "USN-", "RHSA-", "ALSA-2", "RLSA-", "ALAS2",
+];
 
 /// What the user asks for.
 #[expect(clippy::struct_excessive_bools, reason = "they are independent options")]

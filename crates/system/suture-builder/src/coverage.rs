@@ -113,6 +113,12 @@ impl FileKind {
     }
 }
 
+/// Whether a file is for people, or the data of a test. Source code is neither, wherever it lies.
+pub(crate) fn is_document(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    FileKind::of(path) == FileKind::Inert && FileKind::of(name) != FileKind::Compiled
+}
+
 /// Whether a file is in a directory of tests.
 pub fn is_among_tests(path: &str) -> bool {
     path.rsplit('/').skip(1).any(|part| TEST_DIRECTORIES.iter().any(|own| part.eq_ignore_ascii_case(own)))

@@ -1,19 +1,24 @@
 //! A series of patches, such as a security update, and the fix that any part of it makes.
 
 mod coverage;
+mod ids;
 mod includes;
+mod owners;
 mod port;
 mod search;
+mod sections;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
 use suture_os::command::{self, Leftovers};
 use tempfile::TempDir;
 
+pub use self::ids::cves;
+pub(crate) use self::ids::{Aliases, add_line};
 pub use self::port::Commit;
 pub(crate) use self::port::Difference;
 pub use self::search::{Objection, Split, State, Trial, Verdict, closed_and_open};
@@ -33,7 +38,7 @@ pub type Part = BTreeSet<usize>;
 pub(crate) struct Patch {
     pub(crate) name: String,
     pub(crate) text: Vec<u8>,
-    /// The CVEs that its name, its description or the changelog give it.
+    /// The vulnerabilities that its name, its description or a changelog give it, by their CVEs if they have any.
     pub(crate) cves: BTreeSet<String>,
     /// The files that it changes.
     pub(crate) files: BTreeSet<String>,
@@ -42,7 +47,7 @@ pub(crate) struct Patch {
 /// Patches in their order.
 pub struct Series {
     pub(crate) patches: Vec<Patch>,
-    /// The CVEs that a changelog names. Some may have no patch.
+    /// The vulnerabilities that a changelog names. Some may have no patch.
     pub(crate) named: BTreeSet<String>,
     /// Why the update is more than these patches.
     pub(crate) unsplit: Option<String>,
@@ -55,91 +60,18 @@ pub struct Series {
     /// For another version of a package: how the sources differ, and the new entries of its changelog.
     difference: Difference,
     news: String,
+    aliases: Aliases,
     includes: includes::Includes,
     /// The files that the patches change, as they are without them.
     base: TempDir,
 }
 
-/// The ids of the CVEs in a text.
-pub fn cves(text: &str) -> BTreeSet<String> {
-    let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
-    let ids = |rest: &str| {
-        let (year, rest) = rest.split_once('-').filter(|(year, _)| year.len() == 4 && digits(year) == 4)?;
-        // Changelogs abbreviate as a shell does: `CVE-2024-{1234,1235}` or `CVE-2024-123{4,5}`.
-        let (shared, rest) = rest.split_at(digits(rest));
-        let list = rest.strip_prefix('{').and_then(|list| list.split('}').next()).unwrap_or_default();
-        let numbers = list.split(',').map(str::trim).map(|end| [shared, &end[..digits(end)]].concat());
-        Some(
-            numbers
-                .filter(|number| number.len() >= 4)
-                .map(|number| format!("CVE-{year}-{number}"))
-                .collect::<Vec<_>>(),
-        )
-    };
-    text.to_ascii_uppercase().split("CVE-").skip(1).filter_map(ids).flatten().collect()
-}
-
 impl Patch {
     pub(crate) fn read(path: &Path) -> Result<Self, BuildError> {
         let bytes = fs::read(path).map_err(|error| BuildError::input("patch", path, error))?;
-        let text = suture_text::unmarked(&bytes).to_vec();
-        let (name, lines) = (
-            path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
-            String::from_utf8_lossy(&text),
-        );
-        let description = lines
-            .lines()
-            .take_while(|line| !["diff ", "--- ", "Index: "].iter().any(|begin| line.starts_with(begin)));
-        let cves = description.chain([name.as_str()]).flat_map(cves).collect();
-        Ok(Self { name, cves, text, files: BTreeSet::new() })
-    }
-
-    /// The CVEs in the items of a changelog that name it.
-    fn cves_in(&self, news: &str) -> BTreeSet<String> {
-        let is_meant = |item: &&str| item.contains(&self.name) || self.is_titled(item);
-        news.split("\n  * ").filter(is_meant).flat_map(cves).collect()
-    }
-
-    /// Whether an item of a changelog is its subject, followed by nothing but CVEs. A longer one may describe further patches.
-    fn is_titled(&self, item: &str) -> bool {
-        let text = String::from_utf8_lossy(&self.text).replace("\n ", " ");
-        let Some(subject) = text.lines().find_map(|line| line.strip_prefix("Subject:")) else { return false };
-        let subject = subject
-            .trim_start()
-            .strip_prefix('[')
-            .and_then(|rest| Some(rest.split_once(']')?.1))
-            .unwrap_or(subject);
-        // The last item of an entry ends at the signature.
-        let mut words = item.split("\n\n").next().unwrap_or_default().split_whitespace();
-        !subject.trim().is_empty()
-            && subject.split_whitespace().all(|word| words.next() == Some(word))
-            && words.all(|word| !cves(word).is_empty())
-    }
-
-    /// Most diffs have one directory too many before each name.
-    fn find_files(&mut self, tree: &Path) {
-        let text = String::from_utf8_lossy(&self.text);
-        let lines: Vec<&str> = text.lines().collect();
-        let heads = lines
-            .windows(2)
-            .filter_map(|pair| Some([pair[0].strip_prefix("--- ")?, pair[1].strip_prefix("+++ ")?]));
-        let renames = lines
-            .iter()
-            .filter_map(|line| line.strip_prefix("diff --git "))
-            .flat_map(|names| names.split(' '));
-        let names =
-            heads.flatten().chain(renames).filter_map(|name| name.split('\t').next()).map(str::trim_end);
-        let file = |name: &str| {
-            let stripped = name.split_once('/').map(|(_, rest)| rest);
-            let chosen =
-                stripped.filter(|rest| tree.join(rest).exists() || !tree.join(name).exists()).unwrap_or(name);
-            let chosen = chosen.trim_start_matches("./");
-            Path::new(chosen)
-                .components()
-                .all(|part| matches!(part, Component::Normal(_)))
-                .then(|| chosen.to_owned())
-        };
-        self.files = names.filter(|name| *name != "/dev/null").filter_map(file).collect();
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let own = Self { name, text: suture_text::unmarked(&bytes).to_vec(), ..Self::default() };
+        Ok(Self { cves: own.described(&Aliases::default()), ..own })
     }
 }
 
@@ -225,24 +157,10 @@ impl Series {
             tests: Vec::new(),
             difference: Difference::default(),
             news: String::new(),
+            aliases: Aliases::default(),
             includes: includes::Includes::default(),
             base,
         })
-    }
-
-    /// Takes the CVEs from the changelog entries that came with the patches. A patch without one gets those of
-    /// the item that names it.
-    #[must_use]
-    pub fn with_changelog(mut self, news: &str) -> Self {
-        (self.named, self.news) = (cves(news), news.to_owned());
-        for patch in &mut self.patches {
-            // A description may name an older CVE, whose fix it repairs.
-            patch.cves.retain(|id| self.named.is_empty() || self.named.contains(id));
-            if patch.cves.is_empty() {
-                patch.cves = patch.cves_in(news);
-            }
-        }
-        self
     }
 
     /// Takes the difference between the source in `tree` and that of the update.
@@ -320,8 +238,13 @@ impl Series {
         let tree = suture_os::files::private_directory()
             .map_err(BuildError::doing("copying the files of the patches"))?;
         copy(files, self.base.path(), tree.path())?;
-        for Patch { name, text, .. } in part.iter().map(|at| &self.patches[*at]) {
-            let applied = patch::apply(&watch, tree.path(), &std::env::temp_dir(), text);
+        for own @ Patch { name, text, .. } in part.iter().map(|at| &self.patches[*at]) {
+            let apply = |text: &[u8]| patch::apply(&watch, tree.path(), &std::env::temp_dir(), text);
+            // Its lines in a changelog often follow those of an unrelated patch.
+            let applied = apply(text).or_else(|error| match own.without_documents() {
+                Some(code) if matches!(error, BuildError::PatchDoesNotApply { .. }) => apply(&code),
+                _ => Err(error),
+            });
             if let Some(signal) = watch.caught() {
                 return Err(BuildError::Interrupted { signal: signal.as_str(), stage: Stage::Copying });
             }

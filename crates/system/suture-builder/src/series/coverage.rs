@@ -1,6 +1,7 @@
 //! Finds, for each CVE of a series, the changed files that no build contains.
 
-use super::{Series, cves, search};
+use super::Series;
+use super::owners::patches_of;
 use crate::coverage::{Coverage, FileKind, omitted};
 
 impl Series {
@@ -11,8 +12,9 @@ impl Series {
         let others: Vec<_> =
             all.iter().filter(|file| FileKind::of(file) == FileKind::Other).cloned().collect();
         let of_id = |id: &String| {
-            let patched = self.files(&search::patches_of(&self.patches, id));
-            let items: String = self.news.split("\n  * ").filter(|item| cves(item).contains(id)).collect();
+            let patched = self.files(&patches_of(&self.patches, id));
+            let items: String =
+                self.news.split("\n  * ").filter(|item| self.aliases.ids(item).contains(id)).collect();
             let belongs = |file: &&String| {
                 let name = file.rsplit('/').next().unwrap_or(file);
                 // These two are also ordinary words.
@@ -24,7 +26,7 @@ impl Series {
         // Both builds use the old build dependencies, so they lack a fix that comes from a newer one.
         let rebuilds = self.news.split("\n  * ").filter(|item| item.to_lowercase().contains("rebuil"));
         let rebuilt = rebuilds
-            .flat_map(cves)
+            .flat_map(|item| self.aliases.ids(item))
             .map(|id| (id, Some("its fix is a rebuild with newer dependencies".to_owned())));
         Coverage {
             by_id: rebuilt.chain(self.patches.iter().flat_map(|patch| &patch.cves).map(of_id)).collect(),

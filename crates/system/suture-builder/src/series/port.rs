@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::search::{is_among, patches_of};
-use super::{Part, Patch, Series, cves};
+use super::owners::patches_of;
+use super::search::is_among;
+use super::{Part, Patch, Series};
 use crate::changes::{Changes, Content};
 use crate::coverage::{FileKind, is_among_tests};
 use crate::error::BuildError;
@@ -131,7 +132,12 @@ fn pieces(diff: &[u8]) -> (Vec<u8>, Vec<Vec<u8>>) {
     (head, hunks)
 }
 
-fn code(line: &[u8]) -> Option<&[u8]> {
+pub(super) fn is_header(file: &str) -> bool {
+    HEADERS.iter().any(|end| file.ends_with(end))
+}
+
+/// A line without its indentation, unless it is a comment or only punctuation.
+pub(super) fn code(line: &[u8]) -> Option<&[u8]> {
     let line = line.trim_ascii();
     let is_comment = [&b"//"[..], b"/*", b"* "].iter().any(|mark| line.starts_with(mark));
     (!is_comment && line.iter().any(u8::is_ascii_alphanumeric)).then_some(line)
@@ -168,30 +174,13 @@ fn matching(sides: &[Content; 2], hunks: &[Vec<u8>]) -> Result<Option<BTreeSet<u
 impl Patch {
     /// Each side of a file has only the lines of the hunks.
     fn as_commit(&self) -> Commit {
-        let (text, mut changes) = (String::from_utf8_lossy(&self.text), BTreeMap::<_, [String; 2]>::new());
-        let (lines, mut file) = (Vec::from_iter(text.split_inclusive('\n')), None);
-        for (at, line) in lines.iter().enumerate() {
-            let next = lines.get(at + 1).copied().unwrap_or_default();
-            if line.starts_with("--- ") && next.starts_with("+++ ") {
-                let is_named = |own: &&String| {
-                    [line, next].iter().any(|head| {
-                        head[4..]
-                            .split('\t')
-                            .next()
-                            .is_some_and(|name| Path::new(name.trim_end()).ends_with(own))
-                    })
-                };
-                file = self.files.iter().filter(is_named).max_by_key(|own| own.len());
-            } else if line.starts_with("diff ") || *line == "-- \n" {
-                file = None;
-            } else if let (Some(file), false) = (file, line.starts_with("+++ ")) {
-                for (side, mark) in changes.entry(file.into()).or_default().iter_mut().zip(['-', '+']) {
-                    side.extend(line.strip_prefix([mark, ' ']));
-                }
+        let mut changes = BTreeMap::<_, [Vec<u8>; 2]>::new();
+        for (file, section) in self.sections() {
+            for (side, marks) in changes.entry(file.into()).or_default().iter_mut().zip([b" -", b" +"]) {
+                side.extend(section.lines(marks).flatten());
             }
         }
-        let changes =
-            changes.into_iter().map(|(file, sides)| (file, sides.map(|side| Some(side.into_bytes().into()))));
+        let changes = changes.into_iter().map(|(file, sides)| (file, sides.map(|side| Some(side.into()))));
         Commit { name: self.name.clone(), subject: self.name.clone(), changes: changes.collect() }
     }
 }
@@ -200,10 +189,13 @@ impl Series {
     /// Gives up its patches, because the update also changes the `altered` ones. They still show where their fixes are,
     /// unless an altered one may have another part.
     pub(crate) fn unsplit(&mut self, why: String, altered: &[Patch]) {
-        let in_patch =
-            |patch: &Patch| cves(&String::from_utf8_lossy(&patch.text)).into_iter().chain(cves(&patch.name));
-        let shared: BTreeSet<_> =
-            altered.iter().flat_map(|patch| in_patch(patch).chain(patch.cves_in(&self.news))).collect();
+        let named = |patch: &Patch| {
+            let text = String::from_utf8_lossy(&patch.text);
+            let in_text =
+                Vec::from_iter(text.lines().chain([&*patch.name]).flat_map(|line| self.aliases.ids(line)));
+            patch.ids_in(&self.news, &self.aliases).into_iter().chain(in_text)
+        };
+        let shared: BTreeSet<_> = altered.iter().flat_map(named).collect();
         let (patches, mut ids) = (std::mem::take(&mut self.patches), BTreeSet::new());
         ids.extend(patches.iter().flat_map(|patch| &patch.cves - &shared));
         for id in ids {
@@ -332,9 +324,11 @@ impl Series {
 
     /// The files to take next if nothing says what a port lacks: its own, and then all changed headers.
     pub fn guessed(&self, part: &Part) -> [BTreeSet<String>; 2] {
-        let headers = self.difference.diffs.keys().filter(|file| {
-            HEADERS.iter().any(|end| file.ends_with(end)) && FileKind::of(file) == FileKind::Compiled
-        });
+        let headers = self
+            .difference
+            .diffs
+            .keys()
+            .filter(|file| is_header(file) && FileKind::of(file) == FileKind::Compiled);
         [self.files(part), headers.cloned().collect()]
     }
 }

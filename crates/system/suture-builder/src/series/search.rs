@@ -9,6 +9,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use suture_search::{Failure, Obstacle, Search, Set};
 
+use super::owners::patches_of;
 use super::{Part, Patch, Series};
 use crate::coverage::FileKind;
 
@@ -180,15 +181,6 @@ pub(super) fn split<E>(
         verdicts.push(Verdict { id: Some(id.clone()), state, why, patches: Vec::new() });
     }
     Ok(Split { live: matches!(found, Trial::Live { .. }).then_some(tried.live), verdicts })
-}
-
-/// A patch that names no CVE may complete or prepare a fix in the same files, so it counts to that one.
-pub(super) fn patches_of(patches: &[Patch], id: &str) -> Part {
-    let named: Vec<_> = patches.iter().filter(|patch| patch.cves.contains(id)).collect();
-    let is_near = |patch: &Patch| {
-        patch.cves.is_empty() && named.iter().any(|other| !other.files.is_disjoint(&patch.files))
-    };
-    (0..patches.len()).filter(|at| patches[*at].cves.contains(id) || is_near(&patches[*at])).collect()
 }
 
 fn units(patches: &[Patch], needs: &[Part]) -> Vec<Unit> {

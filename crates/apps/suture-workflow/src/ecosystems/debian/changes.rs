@@ -1,14 +1,13 @@
 //! Finds the vulnerabilities in the new entries of a changelog.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use suture_builder::News;
-use suture_builder::series::cves;
 use suture_fleet_api::scan::Vulnerability;
 
 /// Each id, described by the item that names the fewest others.
 pub(super) fn vulnerabilities(news: &News) -> BTreeMap<String, Vulnerability> {
-    let mut items: Vec<_> = news.items.iter().map(|(text, urgency)| (ids(text), text, urgency)).collect();
+    let mut items = news.with_ids();
     items.sort_by_key(|(ids, ..)| ids.len());
     let mut all = BTreeMap::new();
     for (ids, text, urgency) in items {
@@ -33,9 +32,9 @@ pub(super) fn mention_security(news: &News) -> bool {
 
 /// The ids whose newest item calls the fix partial.
 pub(super) fn partly_fixed(news: &News) -> Vec<String> {
-    let oldest_first = news.items.iter().rev().map(|(text, _)| text);
+    let oldest_first = news.with_ids().into_iter().rev();
     let newest: BTreeMap<_, _> =
-        oldest_first.flat_map(|text| ids(text).into_iter().map(move |id| (id, text))).collect();
+        oldest_first.flat_map(|(ids, text, _)| ids.into_iter().map(move |id| (id, text))).collect();
     newest.into_iter().filter(|(_, text)| says_partial(text)).map(|(id, _)| id).collect()
 }
 
@@ -49,14 +48,6 @@ fn says_partial(text: &str) -> bool {
         && words.array_windows().any(|&[first, second]| {
             (first == "partial" || is_adverb(first)) && is_fix(second) || is_fix(first) && is_adverb(second)
         })
-}
-
-/// The CVE ids of an item, or else its GHSA ids.
-fn ids(text: &str) -> BTreeSet<String> {
-    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
-    let advisories =
-        words.filter(|word| word.starts_with("GHSA-") && word.split('-').map(str::len).eq([4; 4]));
-    Some(cves(text)).filter(|ids| !ids.is_empty()).unwrap_or_else(|| advisories.map(str::to_owned).collect())
 }
 
 #[cfg(test)]

@@ -45,3 +45,9 @@ done
 stop
 start served
 exits 0 suture fix served --dry-run
+
+# A vulnerability without a CVE counts beside one that has it.
+deb served 1.0-3 $'Fix a write (GCVE-9-2099-1, CVE-2099-0004).\n  * Fix a state (GCVE-9-2099-2).' old:/usr/sbin/served
+publish security served_1.0-3_amd64.deb
+exits 3 suture fix served --dry-run --json
+json '[.verdicts[].id] == ["CVE-2099-0004", "GCVE-9-2099-2"]'

@@ -10,7 +10,7 @@ use super::version::of_source;
 use super::{control, database};
 use crate::package::distribution::Package;
 use crate::package::tool;
-use crate::series::cves;
+use crate::series::{Aliases, add_line, cves};
 
 const DOCUMENTS: &str = "usr/share/doc";
 /// A native package has only the second.
@@ -53,6 +53,12 @@ pub struct News {
 }
 
 impl News {
+    /// Each item with the vulnerabilities that it names, and its urgency.
+    pub fn with_ids(&self) -> Vec<(BTreeSet<String>, &str, &str)> {
+        let aliases = Aliases::of(self.items.iter().map(|(text, _)| text.as_str()));
+        self.items.iter().map(|(text, urgency)| (aliases.ids(text), &**text, &**urgency)).collect()
+    }
+
     /// The CVEs that they name.
     pub fn cves(&self) -> BTreeSet<String> {
         self.items.iter().flat_map(|(text, _)| cves(text)).collect()
@@ -132,13 +138,8 @@ fn since(changelog: &str, is_newer: impl Fn(&str) -> Option<bool>) -> Option<New
                 .unwrap_or_default();
             found.get_or_insert_with(|| News { version: version.to_owned(), ..News::default() });
         } else if let Some(News { items, .. }) = &mut found {
-            let begun = ["* ", "- ", "+ "].iter().find_map(|mark| line.trim().strip_prefix(mark));
-            match items.last_mut().filter(|_| begun.is_none()) {
-                // A line may break after a hyphen within an id.
-                Some((text, _)) if text.ends_with('-') && !text.ends_with(" -") => text.push_str(line.trim()),
-                Some((text, _)) => text.extend([" ", line.trim()]),
-                None => items.push((begun.unwrap_or(line).trim().to_owned(), urgency.to_owned())),
-            }
+            let begun = add_line(items.last_mut().map(|(text, _)| text), line);
+            items.extend(begun.map(|text| (text, urgency.to_owned())));
         }
     }
     found.map(|news| News { is_partial: true, ..news })
