@@ -41,6 +41,14 @@ impl Suite<'_> {
     ) -> Result<TestOutcome, Failure> {
         observer.step(&format!("running upstream's tests of {}", listed(&Vec::from_iter(ids.clone()), 3)));
         let outcome = self.run(Fix::Patch(&[fix, &self.series.tests_of(ids)].concat()))?;
+        if matches!(outcome, TestOutcome::NotRun(_)) && ids.len() > 1 {
+            // One test that doesn't compile must not hide the failure of another.
+            for id in ids {
+                if self.after(fix, &[id.clone()].into(), observer)? == Failed {
+                    return Ok(Failed);
+                }
+            }
+        }
         let is_telling = outcome != Failed || self.run(Fix::Version(self.update))? == Passed;
         Ok(if is_telling {
             outcome
