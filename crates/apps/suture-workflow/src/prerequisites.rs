@@ -100,7 +100,7 @@ impl MissingTools {
             }
             Ecosystem::Jdk | Ecosystem::Rpm | Ecosystem::Apk | Ecosystem::Other => {}
         }
-        let has_links = step.fixes.values().any(|fix| !(fix.commits.is_empty() && fix.tracked.is_empty()));
+        let has_links = step.fixes.values().any(|fix| !fix.repositories().is_empty());
         if has_links && (step.is_ported() || step.is_new_release()) {
             self.optional.insert(GIT);
         }

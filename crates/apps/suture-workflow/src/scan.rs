@@ -168,7 +168,13 @@ impl Scanner {
         scan.vulnerabilities = ids.into_iter().map(|id| (id.clone(), advisories.vulnerability(id))).collect();
         let mut updates = updates.finish(&advisories);
         if commits::are_wanted(&updates) {
-            commits::add(&mut updates, &feeds.tracker_lists(data, progress), &advisories, progress);
+            commits::add(
+                &mut updates,
+                &feeds.tracker_lists(data, progress),
+                &advisories,
+                (sources, data),
+                progress,
+            );
         }
         for update in &mut updates {
             update.take_unconfirmed(&sources.unconfirmed);

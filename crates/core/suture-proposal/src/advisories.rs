@@ -409,6 +409,7 @@ impl<'a> History<'a> {
             also_in: BTreeSet::new(),
             commits,
             tracked: Vec::new(),
+            repository: None,
             names: names.filter(|_| self.ecosystem == "Maven").cloned().collect(),
             words: self.entries[id].iter().flat_map(|entry| entry.words.clone()).collect(),
             recipe: self.advisories.recipe(id, from).filter(|recipe| recipe.not_affected.is_none()).cloned(),

@@ -1,5 +1,7 @@
 //! The page that a reviewer reads, on a terminal or on the dashboard.
 
+use std::collections::BTreeSet;
+
 use suture_advisory::recipe::Recipe;
 use suture_bundle::Facts;
 use suture_bundle::dossier::{Answers, Stated};
@@ -105,8 +107,10 @@ fn builds(Opened { record: Record { update, accepted, fates, .. }, diff, .. }: &
         let commits: Vec<_> = fix.tracked.iter().map(ToString::to_string).collect();
         (Assumed, format!("Debian's tracker gives {} as the fix of {id}", commits.join(" and ")))
     });
+    let repositories: BTreeSet<_> = live().filter_map(|(_, fix)| fix.repository.as_ref()).collect();
     steps
         .chain(tracked)
+        .chain(repositories.into_iter().map(|own| (Assumed, format!("upstream's repository is {own}"))))
         .chain(live().filter_map(|(id, fix)| Some(recipe(id, fix.recipe.as_ref()?))).flatten())
         .chain(accepted.iter().map(|name| {
             (Basis::Answered, format!("the twin may differ from the shipped program in `{name}`"))

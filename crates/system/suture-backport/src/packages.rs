@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use suture_advisory::incoming::{FixLink, FixLocation};
+use suture_advisory::incoming::FixLocation;
 use suture_builder::PortError;
 use suture_builder::series::Commit;
 
@@ -26,9 +26,7 @@ impl PackageCommits {
         on_step: &mut dyn FnMut(&str),
     ) -> Self {
         let mut repositories = Repositories::with_all_tests();
-        let tracked = fixes.values().flat_map(|fix| &fix.tracked).map(|commit| commit.repository.clone());
-        let linked = fixes.values().flat_map(|fix| &fix.commits).map(FixLink::repository);
-        let places = tracked.chain(linked).collect();
+        let places = fixes.values().flat_map(FixLocation::repositories).collect();
         let mut all = Self { by_id: BTreeMap::new(), is_incomplete: false };
         for (id, fix) in fixes {
             on_step(&format!("fetching the commits of {id}"));

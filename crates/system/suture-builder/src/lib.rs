@@ -68,7 +68,7 @@ pub use module_fix::ModuleFix;
 pub use package::{
     Fix, Installed, Jars, Listing, News, Offers, Origins, PackageOrder, Program, Release, System, Upgrade,
     Waiting, build_package, installed, is_newer, is_rebuild, news, package_series, prepare_package,
-    program_of, source_change, test_package, update_cves,
+    program_of, source_change, test_package, update_cves, upstream_repository,
 };
 pub use package::{dnf, maven};
 pub use package_file::PackageFile;

@@ -42,7 +42,7 @@ use debian::Debian;
 pub(crate) use debian::release::fetch as fetch_packages;
 pub use debian::{
     Installed, Listing, News, Offers, System, Upgrade, Waiting, installed, is_newer, is_rebuild, news,
-    update_cves,
+    update_cves, upstream_repository,
 };
 pub use distribution::Origins;
 use distribution::{Distribution, Package};

@@ -1,4 +1,5 @@
 //! Adds upstream's commits to the updates of Debian's packages, from Debian's tracker and from advisories.
+//! Without any, a new release gets the repository that its source package names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -6,11 +7,16 @@ use std::io::Read as _;
 use std::path::PathBuf;
 
 use suture_advisory::incoming::{FixLocation, tracker};
+use suture_builder::{Origins, cache};
 use suture_fleet_api::software::Ecosystem;
 use suture_proposal::advisories::Advisories;
 use suture_proposal::update::{Step, Update};
+use suture_trust::Digest;
 
+use super::Data;
 use crate::Progress;
+use crate::machine::write;
+use crate::patches::Sources;
 
 /// The directory in which Debian publishes the tracker's data.
 pub(super) const DEBIAN: &str =
@@ -45,6 +51,7 @@ pub(super) fn add(
     updates: &mut [Update],
     lists: &[PathBuf],
     advisories: &Advisories,
+    (sources, data): (&Sources, Data),
     progress: &dyn Progress,
 ) {
     let targets = updates.iter_mut().flat_map(|update| &mut update.targets).filter(|target| !target.is_jar());
@@ -67,10 +74,40 @@ pub(super) fn add(
             tracked: tracked.get(id).cloned().unwrap_or_default(),
             ..FixLocation::default()
         };
-        let fixes: BTreeMap<_, _> = step.holes.iter().map(|id| (id.clone(), locate(id))).collect();
+        let mut fixes: BTreeMap<_, _> = step.holes.iter().map(|id| (id.clone(), locate(id))).collect();
         // One link shows the repository, in which commits may name the other vulnerabilities.
-        if fixes.values().any(|fix| !(fix.commits.is_empty() && fix.tracked.is_empty())) {
+        let has_place =
+            |fixes: &BTreeMap<_, FixLocation>| fixes.values().any(|fix| !fix.repositories().is_empty());
+        if !has_place(&fixes) && step.is_new_release() && fixes.keys().any(|id| id.starts_with("CVE-")) {
+            let found = repository(step, sources, data, progress);
+            for fix in fixes.values_mut() {
+                fix.repository.clone_from(&found);
+            }
+        }
+        if has_place(&fixes) {
             step.fixes = fixes;
         }
     }
+}
+
+/// A published version never changes, so the answer is kept.
+fn repository(step: &Step, sources: &Sources, data: Data, progress: &dyn Progress) -> Option<String> {
+    let (source, version) = (&step.from.source, step.to.as_ref()?);
+    let directory = sources.cache.join("repositories");
+    let kept =
+        directory.join(format!("{:.32}", Digest::of(format!("{source} {version}").as_bytes()).to_string()));
+    let fetch = || {
+        progress.step(&format!("looking for upstream's repository of {source} {version}"));
+        let origins = Origins { archives: &sources.archives, ..Origins::default() };
+        let found = suture_builder::upstream_repository(source, version, origins)
+            .inspect_err(|error| progress.detail(&format!("the source of {source} can't be read: {error}")))
+            .ok()?
+            .unwrap_or_default();
+        cache::prune(&directory, cache::UNUSED_MAX);
+        // Without the file, the next scan asks again.
+        let _ = write(&kept, 0o644, &found);
+        Some(found)
+    };
+    let found = std::fs::read_to_string(&kept).ok().or_else(|| (data == Data::Refreshed).then(fetch)?);
+    found.filter(|address| !address.is_empty())
 }

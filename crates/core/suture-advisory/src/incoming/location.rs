@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::FixLink;
-use crate::recipe::Recipe;
+use crate::recipe::{Commit, Recipe};
 
 /// The fix of one vulnerability in one component.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +36,10 @@ pub struct FixLocation {
     pub commits: Vec<FixLink>,
     /// The commits that Debian's tracker gives as its fix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub tracked: Vec<crate::recipe::Commit>,
+    pub tracked: Vec<Commit>,
+    /// Upstream's repository as Debian's source package gives it, if no link shows one. Its commits may name the vulnerability.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repository: Option<String>,
     /// The advisory in the project's repository, which commits may name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub announcement: Option<super::Review>,
@@ -78,6 +81,13 @@ pub struct Probe {
 }
 
 impl FixLocation {
+    /// The repositories in which its commits may lie. Each has an address that a link could have.
+    pub fn repositories(&self) -> BTreeSet<String> {
+        let in_own = |own| Commit::try_from(format!("{own}/commit/{:040}", 0)).ok();
+        let commits = self.repository.iter().filter_map(in_own).chain(self.tracked.iter().cloned());
+        commits.map(|commit| commit.repository).chain(self.commits.iter().map(FixLink::repository)).collect()
+    }
+
     /// The options that its recipe gives to the comparison.
     pub fn options(&self) -> Vec<String> {
         self.recipe.iter().flat_map(|recipe| recipe.options.clone()).collect()

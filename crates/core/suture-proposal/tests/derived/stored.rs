@@ -163,6 +163,19 @@ fn a_stored_update_of_a_package_is_stale_once_the_tracker_has_other_commits() {
 }
 
 #[test]
+fn a_stored_update_of_a_package_has_its_repository_unless_that_is_no_https_address() {
+    let text = String::from_utf8(stored("team/package-repository.json")).unwrap();
+    let repositories = |text: &str| {
+        let update: Update = serde_json::from_str(text).unwrap();
+        Vec::from_iter(update.targets[0].steps[0].fixes["CVE-2099-0001"].repositories()).concat()
+    };
+    assert_eq!(repositories(&text), "https://example.org/web");
+    for start in ["http://", "file:///", "ext::", "--upload-pack=", "https://../"] {
+        assert_eq!(repositories(&text.replace("https://", start)), "", "{start}");
+    }
+}
+
+#[test]
 fn a_stored_bundle_of_a_crate_names_aliases_raised_versions_and_what_it_introduces() {
     let Record { update, raised, .. } = Opened::read(&stored("team/crate.bundle")).unwrap().record;
     assert!(update.holes["CVE-2099-0001"].aliases.contains("RUSTSEC-2099-0001"));

@@ -26,7 +26,7 @@ END
 # Usage: c_daemon FILE ANSWER
 c_daemon() { c_source "$2" | cc -O2 -o "$1" -x c -; }
 
-# Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] [LINK=OPTION] [UPSTREAM=DIRECTORY] [PATCHES=DIRECTORY] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
+# Usage: [FIELD='Build-Depends: a'] [RULES=COMMAND] [LINK=OPTION] [UPSTREAM=DIRECTORY] [PATCHES=DIRECTORY] [REPOSITORY=URL] c_package VERSION ANSWER CHANGE   Builds the source and binary package `cserver` into the directory VERSION.
 # The upstream source is the files in UPSTREAM, or else answers `vulnerable`. Any other answer is a patch, which is named after the CVE in the change.
 # Like a build root, it uses only Debian's tools.
 c_package() {
@@ -41,6 +41,7 @@ c_package() {
     echo "$patch" > "$tree/debian/patches/series"
   fi
   [ -z "${PATCHES:-}" ] || cp "$PATCHES"/* "$tree/debian/patches"
+  [ -z "${REPOSITORY:-}" ] || install -D -m 644 /dev/stdin "$tree/debian/upstream/metadata" <<< "Repository: $REPOSITORY"
   echo '3.0 (quilt)' > "$tree/debian/source/format"
   changelog cserver "$1" "$3" > "$tree/debian/changelog"
   printf '%s\n' 'Source: cserver' 'Section: net' 'Priority: optional' "Maintainer: $MAINTAINER" 'Rules-Requires-Root: no' \

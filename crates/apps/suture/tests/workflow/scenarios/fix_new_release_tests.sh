@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The tests that a package's build runs confirm or refuse the ports from a new release. The user may take an unconfirmed one.
+# Only the source package says where the commits are.
 . "$(dirname "$0")/../machine.sh"
 
 # Usage: fix NUMBER FILE SED_SCRIPT [CONDITION]   Commits the fix of a CVE, with a test of that condition.
@@ -13,7 +14,7 @@ release() {
   git -C upstream tag "v$1"
   # shellcheck disable=SC2016 # For make.
   RULES='$(if $(findstring nocheck,$(DEB_BUILD_OPTIONS)),,$(foreach test,$(wildcard tests/*.c),gcc $(test) $(filter-out server.c,$(wildcard *.c)) && ./a.out &&) true)' \
-    UPSTREAM=upstream c_package "$1-1" vulnerable "$2"
+    REPOSITORY=https://example.org/upstream.git UPSTREAM=upstream c_package "$1-1" vulnerable "$2"
 }
 
 echo 'const char *tested(void), *untested(void), *idle(void), *caller(void), *half(int), *plain(void); int count(void);' | commit all.h
@@ -28,10 +29,11 @@ done
 echo 'const char *half(int is_strict) { return "open"; }' | commit half.c
 echo 'const char *half(int); const char *caller(void) { return half(0); }' | commit caller.c
 echo 'const char *plain(void) { return "open"; }' | commit plain.c
+echo 'const char *spare(void) { return "open"; }' | commit spare.c
 release 1.0 'First release.'
 
 # The first three fixes call a function whose change can't go live.
-sed 's/long used/long limit, used/' upstream/tally.c > changed && commit tally.c < changed
+sed 's/long used/long limit, used/; s/^/int of_release = 1; /' upstream/tally.c > changed && commit tally.c < changed
 fix 1 tested.c s/open/closed/ "*tested() == 'c'"
 # This test doesn't link without its fix, so it never sees the vulnerability.
 fix 2 untested.c 's/open/closed/; s/^/int is_new = 1; /' '({ extern int is_new; is_new; })'
@@ -40,16 +42,17 @@ fix 3 idle.c s/open/closed/ '*idle()'
 sed 's/half(0)/half(1)/' upstream/caller.c > changed && commit caller.c < changed
 fix 4 half.c 's/"open"/is_strict ? "closed" : "open"/' "*caller() == 'c'"
 fix 5 plain.c s/open/closed/ "*plain() == 'c'"
-release 1.1 'New release, for CVE-2099-000{1,2,3,4,5}.'
+# This test never links with its port, which must not hide that the fourth fails.
+fix 6 spare.c s/open/closed/ '({ extern int of_release; of_release; })'
+release 1.1 'New release, for CVE-2099-000{1,2,3,4,5,6}.'
 publish release 1.0-1/*
 publish security 1.1-1/*
 cache_base_system
 dpkg --install 1.0-1/*.deb
 start cserver
-linked_advisory CVE-2099-0005 Debian:12 cserver 0 1.1-1
 
 exits 3 suture fix cserver --yes --probation 1s --json
-states patched open open open patched
+states patched open open open patched open
 json '.updates[0].ports | map_values(.confirmation.state) == {"CVE-2099-0001": "test", "CVE-2099-0005": "same-code"}'
 json '.updates[0].tests | map_values(.[0] | [.before.state, .after.state]) ==
   {"CVE-2099-0001": ["failed", "passed"], "CVE-2099-0005": ["not-run", "not-run"]}'
@@ -76,6 +79,7 @@ live=$(jq --raw-output '.proposals[0].name' <<< "$OUT")
 # A reviewer has a separate cache, which would need a network.
 mkdir -p /var/cache/suture/review && mv /var/cache/suture/roots /var/cache/suture/review
 exits 0 by rob suture approve "$live" --yes --reason 'The daemon has no peers.'
+prints "upstream's repository is https://example.org/upstream"
 prints "CVE-2099-0001: confirmed: upstream's test suite passes only with this fix"
 prints 'CVE-2099-0002: UNCONFIRMED: the port differs from 1.1-1 in `count`'
 exits 0 timeout 5m suture rollout watch "$live"
