@@ -107,6 +107,12 @@ pub(super) fn update(
     origins: Origins<'_>,
     lists: Lists,
 ) -> Result<(), BuildError> {
+    let updated = tool::attempt(watch, &mut updating(root, origins, lists)?)?;
+    Ok(updated.map(drop).map_err(|said| PackageError::ArchiveUnusable { said })?)
+}
+
+/// Writes apt's settings, and returns the command for [`update`].
+pub(super) fn updating(root: &Root, origins: Origins<'_>, lists: Lists) -> Result<Command, BuildError> {
     let failed = || BuildError::doing("preparing the search for packages");
     let added: String =
         origins.archives.iter().map(|archive| archives::added(archive)).collect::<Result<_, _>>()?;
@@ -114,11 +120,9 @@ pub(super) fn update(
     let [stanzas, lines] = archives::of_system(&archives::Release::of_system(&codename)?).map_err(failed())?;
     let sources = [("system.sources", stanzas), ("system.list", lines), ("added.list", added)];
     configure(root, sources, lists).map_err(failed())?;
-    let updated = tool::attempt(
-        watch,
-        command("apt-get", root).args(["-qq", "-o", "APT::Update::Error-Mode=any", "update"]),
-    )?;
-    Ok(updated.map(drop).map_err(|said| PackageError::ArchiveUnusable { said })?)
+    let mut update = command("apt-get", root);
+    update.args(["-qq", "-o", "APT::Update::Error-Mode=any", "update"]);
+    Ok(update)
 }
 
 /// Installs the build dependencies of a source package, without a record of their versions.

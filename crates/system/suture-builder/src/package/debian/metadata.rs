@@ -1,14 +1,18 @@
 //! Reads what a source package says about upstream, in `debian/upstream/metadata` (DEP-12).
 
 use std::process::Command;
+use std::time::Duration;
+
+use suture_os::command::{self, Leftovers};
 
 use super::{apt, control};
 use crate::error::BuildError;
 use crate::package::distribution::Origins;
 use crate::package::root::Root;
-use crate::package::{tool, watched};
+use crate::package::tool;
 
 const FILE: &str = "debian/upstream/metadata";
+const TIMEOUT: Duration = Duration::from_mins(3);
 
 /// The address of upstream's repository. Only Debian's part of the source is fetched, which apt verifies.
 pub fn upstream_repository(
@@ -21,20 +25,20 @@ pub fn upstream_repository(
     }
     let failed = || BuildError::doing("fetching the packaging of the source");
     let [scratch, files] = [tempfile::tempdir().map_err(failed())?, tempfile::tempdir().map_err(failed())?];
-    watched(&mut |_| (), |watch, _| {
-        let root = Root::take(scratch.path(), "sources")?;
-        root.clear().map_err(failed())?;
-        apt::update(watch, &root, origins, apt::Lists::Sources)?;
-        let mut download = apt::command("apt-get", &root);
-        download.args(["-qq", "source", "--only-source", "--download-only", "--diff-only"]);
-        tool::run(watch, download.arg(format!("{source}={version}")).current_dir(&files))?;
-        let Some(archive) = files.path().read_dir().map_err(failed())?.flatten().next() else {
-            return Ok(None);
-        };
-        let mut tar = Command::new("tar");
-        tar.args(["--extract", "--to-stdout", "--file"]).arg(archive.path()).arg(FILE);
-        Ok(tool::attempt(watch, &mut tar)?.ok().and_then(|text| repository(&text)))
-    })
+    // A scan calls this, and keeps its own handling of signals.
+    let run = |step: &mut Command| {
+        command::succeed(step, TIMEOUT, Leftovers::Kill).map_err(|why| failed()(std::io::Error::other(why)))
+    };
+    let root = Root::take(scratch.path(), "sources")?;
+    root.clear().map_err(failed())?;
+    run(&mut apt::updating(&root, origins, apt::Lists::Sources)?)?;
+    let mut download = apt::command("apt-get", &root);
+    download.args(["-qq", "source", "--only-source", "--download-only", "--diff-only"]);
+    run(download.arg(format!("{source}={version}")).current_dir(&files))?;
+    let Some(archive) = files.path().read_dir().map_err(failed())?.flatten().next() else { return Ok(None) };
+    let mut tar = Command::new("tar");
+    tar.args(["--extract", "--to-stdout", "--file"]).arg(archive.path()).arg(FILE);
+    Ok(repository(&tool::query(&mut tar)?))
 }
 
 fn repository(metadata: &str) -> Option<String> {
