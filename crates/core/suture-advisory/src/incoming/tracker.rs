@@ -8,7 +8,7 @@ use super::FixLink;
 use crate::recipe::Commit;
 
 /// The words by which a note says that a commit is the cause.
-const CAUSES: [&str; 3] = ["introduc", "caused by", "since"];
+const CAUSES: [&str; 7] = ["introduc", "caused by", "since", "added in", "added via", "exposed", "broken"];
 
 /// The commits that the tracker gives as the fix of each `wanted` vulnerability.
 ///
@@ -73,6 +73,9 @@ mod tests {
             "bc"
         );
         assert_eq!(found(&["Introduced by:", "<a>", "<b>", "Fixed by:", "<c>"]), "c");
+        for cause in ["Support added in", "It was added via", "Exposed after:", "Broken-by:"] {
+            assert_eq!(found(&[&format!("{cause} <a>"), "<b>"]), "b", "{cause}");
+        }
     }
 
     #[test]
