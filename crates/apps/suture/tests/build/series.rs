@@ -136,7 +136,7 @@ fn a_fix_that_reaches_into_a_library_is_closed_only_with_a_delta_for_that() {
         build(here, "--patch patches/0001-Lower-the-limit-CVE-2026-0001.patch -o fix.delta");
     let (_, mut library) = build(here, "--patch library.patch -o library.delta");
     library["provenance"]["artifact"] = json!("/usr/lib/liblimit.so.1");
-    program["vulnerabilities"] = json!([{"id": "CVE-2026-0001", "state": "live-in-part", "patches": []}]);
+    program["vulnerabilities"] = json!([{"id": "CVE-2026-0001", "state": "live-in-part", "patches": []}, {"id": "GCVE-9-2026-1", "state": "live", "patches": []}]);
     program["provenance"]["package"] = json!({
         "package": "server", "source": "server", "version": "1",
         "also_changed": [{"package": "liblimit1", "file": "/usr/lib/liblimit.so.1"}],
@@ -150,6 +150,7 @@ fn a_fix_that_reaches_into_a_library_is_closed_only_with_a_delta_for_that() {
         let dossier: String = dossier.split_whitespace().collect();
         let lists = |key: &str| dossier.contains(&format!("{key}=[\"CVE-2026-0001\""));
         assert_eq!([lists("vulnerabilities"), lists("leaves_open")], [is_closed, !is_closed], "{dossier}");
+        assert!(!dossier.contains("GCVE"), "{dossier}");
         fs::remove_file(here.join("dossier.toml")).unwrap();
     }
 }

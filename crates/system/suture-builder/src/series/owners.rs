@@ -100,10 +100,12 @@ impl Patch {
 }
 
 /// A patch that names no vulnerability may complete or prepare a fix in the same code, so it counts to that one.
+/// So does one without a CVE beside the fix of a CVE, since its id may be another name for that.
 pub(super) fn patches_of(patches: &[Patch], id: &str) -> Part {
     let named: Part = (0..patches.len()).filter(|at| patches[*at].cves.contains(id)).collect();
     let is_near = |at: &usize| {
-        patches[*at].cves.is_empty()
+        let own = &patches[*at].cves;
+        (own.is_empty() || id.starts_with("CVE-") && own.iter().all(|own| !own.starts_with("CVE-")))
             && named.iter().any(|other| patches[*at.min(other)].is_near(&patches[*at.max(other)]))
     };
     &named | &(0..patches.len()).filter(is_near).collect()
@@ -159,7 +161,9 @@ mod tests {
             &[["all.h", "int b;", "int c;"], other],
             &[["all.h", "int y;", "int z;"]],
             &[["a.c", "y();", "z();"]],
+            &[["NEWS", "Old", "GCVE-25-2026-2"], ["a.c", "w();", "x();"]],
         ]);
-        assert_eq!(patches_of(&series.patches, "CVE-2026-0001"), [0, 3, 4, 5].into());
+        assert_eq!(patches_of(&series.patches, "CVE-2026-0001"), [0, 3, 4, 5, 6].into());
+        assert_eq!(patches_of(&series.patches, "GCVE-25-2026-2"), [5, 6].into());
     }
 }

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use suture_builder::Record;
 use suture_builder::series::{self, Verdict};
 use suture_bundle::dossier::Origin;
+use suture_case::names::VulnerabilityId;
 use suture_host::Failure;
 use suture_host::files;
 
@@ -44,7 +45,9 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<BTreeMap<String, Origin>, Failur
         let others = record.builds.package.iter().flat_map(|package| &package.also_changed);
         let has_libraries =
             others.filter(|other| other.is_library()).all(|other| patched.contains(&other.file));
-        let [closes, leaves_open] = series::closed_and_open(&verdicts, has_libraries);
+        let [mut closes, leaves_open] = series::closed_and_open(&verdicts, has_libraries);
+        // Nodes refuse a dossier that closes any id but those of CVE and GHSA.
+        closes.retain(|id| id.parse::<VulnerabilityId>().is_ok());
         (id, Origin { closes, leaves_open, ..record.origin() })
     };
     Ok(builds.into_iter().map(origin).collect())
