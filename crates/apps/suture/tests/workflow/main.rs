@@ -110,6 +110,7 @@ scenarios! {
     team_proposal
     team_recipe
     team_restart
+    team_rpm
 }
 
 #[test]
