@@ -20,6 +20,7 @@ use crate::Failure;
 /// After this time, no further port is tested for its confirmation.
 const CONFIRMING_TIME: Duration = Duration::from_mins(15);
 const UNTRIED: &str = "it was not run without the port";
+const UNREAD: &str = "Suture reads no release of a package after its update";
 
 pub(super) struct Judge<'a> {
     suite: Suite<'a>,
@@ -130,7 +131,7 @@ impl<'a> Judge<'a> {
         Some(Confirmation::Unconfirmed(format!("the port differs from {} in {names}", self.suite.update)))
     }
 
-    /// The findings about the ports of the final search. The update is the newest source that is known.
+    /// The findings about the ports of the final search.
     pub(super) fn findings(&self, verdicts: &[Verdict]) -> (PortReviews, UpstreamTests) {
         let (mut reviews, mut tests) = (PortReviews::new(), UpstreamTests::new());
         for Verdict { id, state, patches, .. } in verdicts {
@@ -142,7 +143,7 @@ impl<'a> Judge<'a> {
                 State::NotInProgram => None,
             };
             reviews
-                .extend(confirmation.map(|own| (id.clone(), PortReview::new(own, Ok(Default::default())))));
+                .extend(confirmation.map(|own| (id.clone(), PortReview::new(own, Err(UNREAD.to_owned())))));
             if let Some((after, _)) = self.outcome.as_ref().filter(|(_, ids)| ids.contains(id)) {
                 let (before, after) = match (&excuse, after) {
                     (Some(Confirmation::Test(_)), _) => (Failed, after.clone()),

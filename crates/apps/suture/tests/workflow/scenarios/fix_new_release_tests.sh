@@ -54,6 +54,7 @@ start cserver
 exits 3 suture fix cserver --yes --probation 1s --json
 states patched open open open patched open
 json '.updates[0].ports | map_values(.confirmation.state) == {"CVE-2099-0001": "test", "CVE-2099-0005": "same-code"}'
+json 'all(.updates[0].ports[]; .later_unknown != null)'
 json '.updates[0].tests | map_values(.[0] | [.before.state, .after.state]) ==
   {"CVE-2099-0001": ["failed", "passed"], "CVE-2099-0005": ["not-run", "not-run"]}'
 json '.updates[0].fates["CVE-2099-0002"].why | contains("tally.c") and contains("--unconfirmed CVE-2099-0002")'

@@ -27,8 +27,10 @@ exits 0 timeout 5m suture rollout watch "$restart"
 answers fixed
 [ "$(rpm --query --queryformat '%{RELEASE}' cserver)" = 2.el9 ]
 # The new build has not been scanned yet.
-eventually exits 1 suture exposure CVE-2099-0001
+is_unscanned() { exits 1 suture exposure CVE-2099-0001 && prints 'the last scan did not cover it'; }
+eventually is_unscanned
 exits 0 suture propose cserver
 exits 0 suture exposure CVE-2099-0001
 exits 0 suture rollout rollback "$restart" --reason 'A test.'
 eventually answers vulnerable
+[ "$(rpm --query --queryformat '%{RELEASE}' cserver)" = 1.el9 ]
