@@ -65,6 +65,9 @@ fn main() -> io::Result<()> {
             argument(&format!("-Wl,--wrap={name},--defsym=__wrap_{name}=0"));
         }
     }
+    // `std` refers to it weakly, which takes nothing from an archive. Without it, each command with a
+    // working directory is started by `fork`, which copies the page tables of all loaded builds.
+    argument("-Wl,--undefined=posix_spawn_file_actions_addchdir_np");
     println!("cargo::rustc-cfg=linked_statically");
     // The archives need each other.
     for last in ["-Wl,--start-group", "-lgcc_eh", "-lgcc", "-lc", "-Wl,--end-group"] {

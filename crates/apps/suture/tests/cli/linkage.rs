@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use object::{Object as _, ObjectKind};
+use object::{Object as _, ObjectKind, ObjectSymbol as _};
 
 const SUTURE: &str = env!("CARGO_BIN_EXE_suture");
 
@@ -98,4 +98,14 @@ fn users_of_a_directory_service_have_names() {
     let (exit, text) = opened_by(here, &format!("{}:{system}", here.display()));
     assert_eq!(exit, Some(0), "{text}");
     assert!(std::fs::read_to_string(here.join("cases/one/timeline.jsonl")).unwrap().contains("\"grace\""));
+}
+
+/// Without this function, `std` starts a command in another directory by `fork`.
+#[test]
+fn commands_are_started_without_a_copy_of_the_process() {
+    let bytes = std::fs::read(SUTURE).unwrap();
+    let file = object::File::parse(&*bytes).unwrap();
+    assert!(
+        file.symbol_by_name("posix_spawn_file_actions_addchdir_np").is_some_and(|own| own.address() != 0)
+    );
 }
