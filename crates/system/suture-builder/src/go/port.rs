@@ -36,6 +36,11 @@ fn requires_version(constraint: &str) -> bool {
     outermost.split("||").all(|option| option.split("&&").any(|term| term.trim().starts_with("go1.")))
 }
 
+/// Whether [`with_unlisted`] may change a file.
+pub(super) fn has_settings(text: &str) -> bool {
+    text.contains(NEW_SETTING) || text.contains(".IncNonDefault()")
+}
+
 /// The variable and the name of each GODEBUG setting that a file declares, and that the source of the table of settings lacks.
 pub(super) fn unknown_settings(text: &str, table: &str) -> Vec<(String, String)> {
     let setting = |line: &str| {

@@ -209,7 +209,7 @@ impl<'a> Target<'a> {
     pub fn ported(&self, file: &Path, content: &[u8]) -> Option<String> {
         let text = str::from_utf8(content).ok().filter(|_| is_go(file))?;
         let Some(table) = &self.table else { return Some(port::in_language(text, self.raised_language?)) };
-        let directory = self.new.join(file.parent()?);
+        let directory = self.new.join(file.parent().filter(|_| port::has_settings(text))?);
         let package = go_files(&directory).flat_map(fs::read_to_string).chain([text.to_owned()]);
         let settings: Vec<_> = package.flat_map(|other| port::unknown_settings(&other, table)).collect();
         Some(port::with_unlisted(text.to_owned(), &settings))

@@ -24,10 +24,14 @@ pub(crate) fn directory(path: &Path, mode: u32) -> io::Result<()> {
 /// Gives a file, or a directory with its content, to the user of the sandbox.
 pub(crate) fn hand_over(path: &Path) -> io::Result<()> {
     let user @ Some(_) = build_user() else { return Ok(()) };
-    WalkDir::new(path)
-        .follow_root_links(false)
-        .into_iter()
-        .try_for_each(|entry| lchown(entry?.path(), user, user))
+    for entry in WalkDir::new(path).follow_root_links(false) {
+        let entry = entry?;
+        // Most files of a module are handed over for each of its builds, and reading costs less than writing.
+        if Some(entry.path().symlink_metadata()?.uid()) != user {
+            lchown(entry.path(), user, user)?;
+        }
+    }
+    Ok(())
 }
 
 /// Makes a directory in which a build can write, unless it is there.
