@@ -4,7 +4,7 @@
 //! or a shipped probe passes with it, and fails without this fix. Any other port goes live only if the user has taken it.
 //! A port is refused if it fails a test that the running version passes, or one that the release passes only with the fix.
 //!
-//! Ports that depend on a test are tested before their trial, because a build of the whole program costs more.
+//! Ports that depend on a test are tested before their first trial, because a build of the whole program costs more.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -106,6 +106,8 @@ pub struct Judge {
     pub faulty: Set,
     /// The fixes whose unconfirmed ports the user takes, now that no other is left.
     taken: Set,
+    /// The fixes that a test has confirmed before a trial, each with its change. Only the final choice tests them again.
+    admitted: BTreeSet<(usize, usize)>,
     /// The tests that have shown a regression. No other change may break them either.
     watched: BTreeSet<Test>,
     /// The probes that tell nothing in this line of Go.
@@ -165,7 +167,7 @@ impl Check<'_> {
         for (fix, change) in self.ports.search().choices(self.trial) {
             // Whoever installs a recipe takes its port.
             let is_taken = self.judge.taken.contains(&fix) || self.ports.locations()[fix].recipe.is_some();
-            if is_taken && !is_final {
+            if !is_final && (is_taken || self.judge.admitted.contains(&(fix, change))) {
                 continue;
             }
             let doubt = self.ports.doubt(fix, change, self.trial)?;
@@ -212,6 +214,8 @@ impl Check<'_> {
             if let Some(refusal) = refusal {
                 self.disqualify(fix, change, refusal);
                 holds = false;
+            } else {
+                self.judge.admitted.insert((fix, change));
             }
         }
         Ok(holds)

@@ -8,7 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use serde::Deserialize;
 
 use crate::sandbox::files;
-use crate::wrappers::quoted;
+use crate::wrappers::{quoted, shell_words};
 use crate::{BuildError, Builds, Pair, command, patch};
 
 macro_rules! embedded {
@@ -133,12 +133,7 @@ impl Builds {
         if before.is_empty() {
             return Ok(Default::default());
         }
-        // With the flags of the build, all imports are in the cache.
-        let recorded =
-            recipe.info.settings().filter(|(name, _)| ["-asmflags", "-buildmode", "-gcflags"].contains(name));
-        let recorded = recorded.map(|(name, value)| format!("{name}={}", value.trim_matches('"')));
-        let flags: Vec<_> =
-            ["-export", "-compiled", "-trimpath"].map(str::to_owned).into_iter().chain(recorded).collect();
+        let flags = [vec!["-export".to_owned(), "-compiled".to_owned()], recipe.compiler_flags()].concat();
         let answer = self.run_rewriter(&serde_json::json!({
             "Packages": before.keys().filter_map(|file| file.parent()).collect::<BTreeSet<_>>(),
             "Tags": recipe.info.setting("-tags"),
@@ -161,11 +156,11 @@ impl Builds {
         self.scratch.sandbox().map_or(Ok(()), |_| files::hand_over(work.path())).map_err(failed())?;
         // With the program's own settings, the standard library is in the cache already.
         let (variables, place) = (recipe.variables()?.join(" "), quoted(work.path()));
-        let flag = if recipe.info.setting("-trimpath").is_some() { "-trimpath" } else { "" };
+        let flags = shell_words(&recipe.compiler_flags());
         let program = quoted(&self.scratch.temporary().join("rewriter"));
         let script = format!(
             "export {variables}\n\
-             [ -x {program} ] || (cd {place} && GOFLAGS=-buildvcs=false GOWORK=off go build {flag} -o {program} *.go) &&\n\
+             [ -x {program} ] || (cd {place} && GOFLAGS=-buildvcs=false GOWORK=off go build {flags} -o {program} *.go) &&\n\
              {program} {place}/request {place}/answer"
         );
         let script = if self.isolated.is_some() { script } else { self.modules.around(&script) };

@@ -14,18 +14,22 @@ use crate::go::files::test_files;
 use crate::go::modules::STANDARD;
 use crate::go::suite::Package;
 use crate::test_run::{self, NO_TIME, Results, not_run};
-use crate::wrappers::quoted;
+use crate::wrappers::{quoted, shell_words};
 use crate::{BuildError, Builds, Recipe, patch};
 
 /// Each attempt leaves out the declarations that the last one could not compile.
 const ATTEMPTS_MAX: usize = 8;
+/// The compiler then doesn't stop after ten errors.
+const ALL_ERRORS: &str = "-gcflags='-e -dwarf=false'";
 /// The tests may require more modules, which must not get into the `go.mod` of the program.
 const REQUIREMENTS: [(&str, &str); 2] = [("go.mod", "suture-test.mod"), ("go.sum", "suture-test.sum")];
 
 /// The shell commands that download the modules of some tests, and that compile them.
 struct Commands {
     download: String,
+    /// It lacks the package, which comes last.
     compile: String,
+    import: String,
 }
 
 fn failed() -> impl FnOnce(io::Error) -> BuildError {
@@ -92,7 +96,10 @@ impl Builds {
             if tests.is_empty() {
                 continue;
             }
-            let parts = match self.compile(&commands, (directory, &program.files(package)), deadline)? {
+            // Other flags would have the package compiled again, which only tests inside it need.
+            let flags = if attempt > 1 || program.is_inside(package) { ALL_ERRORS } else { "" };
+            let files = program.files(package);
+            let parts = match self.compile((&commands, flags), (directory, &files), deadline)? {
                 Ok(()) => {
                     let runner = Runner::take(&self.watch, &self.scratch, package).map_err(failed())?;
                     runner.run(&program, &mut results, deadline).map_err(failed())?
@@ -129,28 +136,26 @@ impl Builds {
             flags = format!("{flags} -mod=mod -modfile={}", REQUIREMENTS[0].1);
         }
         // With the program's own settings, most packages are in the cache already.
-        let (tags, import) =
-            (recipe.info.setting("-tags").unwrap_or_default(), quoted(package.import.as_ref()));
-        let trim = if recipe.info.setting("-trimpath").is_some() { "-trimpath" } else { "" };
-        let (arguments, variables) =
-            (format!("{flags} -tags={} {import}", quoted(tags.as_ref())), recipe.variables()?.join(" "));
+        let (own, variables) = (shell_words(&recipe.compiler_flags()), recipe.variables()?.join(" "));
+        let (flags, import) = (format!("{flags} {own}"), quoted(package.import.as_ref()));
         let work = if tree.join("go.work").exists() { "" } else { "GOWORK=off" };
         let is_standard = package.place.to_string_lossy().starts_with(&format!("{STANDARD}@"));
-        let download = format!("{work} {variables} go list -e -deps -test {arguments}");
+        let download = format!("{work} {variables} go list -e -deps -test {flags} {import}");
         Ok(Commands {
             download: if is_standard { ":".to_owned() } else { download },
             compile: format!(
-                "cd {} && {variables} go test -c -toolexec= -work=false -vet=off -gcflags='-e -dwarf=false' -ldflags='-s -w' {trim} -o {} {arguments}",
+                "cd {} && {variables} go test -c -toolexec= -work=false -vet=off -ldflags='-s -w' -o {} {flags}",
                 quoted(&self.scratch.build_path()),
                 quoted(&self.scratch.temporary().join(PROGRAM))
             ),
+            import,
         })
     }
 
     /// Compiles the package in a directory with these test files. The inner error is the compiler's output.
     fn compile(
         &mut self,
-        commands: &Commands,
+        (commands, flags): (&Commands, &str),
         (directory, files): (&Path, &[(String, String)]),
         deadline: Instant,
     ) -> Result<Result<(), String>, BuildError> {
@@ -161,9 +166,8 @@ impl Builds {
             isolated.prepare_for(&commands.download, watch, scratch, modules.mounts())?;
         }
         let sandbox = scratch.sandbox().ok_or_else(|| io::Error::other("the build has no sandbox"));
-        sandbox
-            .and_then(|sandbox| test_run::compile(watch, (sandbox, &commands.compile), deadline))
-            .map_err(failed())
+        let script = format!("{} {flags} {}", commands.compile, commands.import);
+        sandbox.and_then(|sandbox| test_run::compile(watch, (sandbox, &script), deadline)).map_err(failed())
     }
 }
 

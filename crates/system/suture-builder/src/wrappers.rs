@@ -196,6 +196,11 @@ pub(crate) fn quoted(path: &Path) -> String {
     format!("'{}'", path.to_string_lossy().replace('\'', r"'\''"))
 }
 
+/// These texts as words for the shell.
+pub(crate) fn shell_words(texts: &[String]) -> String {
+    texts.iter().map(|text| quoted(text.as_ref())).collect::<Vec<_>>().join(" ")
+}
+
 /// Lists the first compiler of each name in `PATH`, skipping the wrappers in `own`.
 pub(crate) fn compilers(own: &Path) -> Vec<(String, PathBuf)> {
     let mut found: Vec<(String, PathBuf)> = Vec::new();

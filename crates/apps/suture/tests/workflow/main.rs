@@ -43,6 +43,7 @@ scenarios! {
     fix_go_cache
     fix_go_checkout
     fix_go_dependency
+    fix_go_final_tests
     fix_go_histories
     fix_go_least
     fix_go_links

@@ -247,6 +247,13 @@ impl<'d> Recipe<'d> {
         format!("-o {artifact} {}{}", self.quoted_arguments(), self.findings.comment())
     }
 
+    /// The flags with which another command finds the program's packages in the cache.
+    pub(crate) fn compiler_flags(&self) -> Vec<String> {
+        let is_of_compiler = |name: &str| name.starts_with('-') && name != "-ldflags";
+        let kept = self.settings().filter(|(name, value)| is_of_compiler(name) && is_allowed(name, value));
+        kept.map(|(name, value)| format!("{name}={value}")).collect()
+    }
+
     /// The variables that select the toolchain and the files of a package.
     pub(crate) fn variables(&self) -> Result<Vec<String>, BuildError> {
         let recorded =

@@ -95,6 +95,13 @@ impl Program {
         self.tests.keys().copied().collect()
     }
 
+    /// Whether it has declarations in the tested package itself.
+    pub(crate) fn is_inside(&self, package: &Package) -> bool {
+        let mut files =
+            self.places.values().flatten().map(|(suite, (at, _))| &package.suites[suite].files[*at]);
+        files.any(|(_, file)| !file.package.ends_with("_test"))
+    }
+
     /// Its tests, divided by their startup code, and also by their suites if `by_suite`.
     pub(crate) fn split(&self, package: &Package, by_suite: bool) -> Vec<Vec<usize>> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
