@@ -83,6 +83,7 @@ mod tests {
     fn only_a_setting_that_the_table_lacks_becomes_undocumented() {
         let text =
             "var a = godebug.New(\"old\")\n\tb = godebug.New(\"new\")\na.IncNonDefault(); b.IncNonDefault()";
+        assert!(text.lines().all(has_settings) && !has_settings("b.Value()"));
         assert_eq!(
             with_unlisted(text.to_owned(), &unknown_settings(text, "{Name: \"old\"}")),
             "var a = godebug.New(\"old\")\n\tb = godebug.New(\"#new\")\na.IncNonDefault(); b.Value()"

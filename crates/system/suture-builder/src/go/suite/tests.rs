@@ -103,6 +103,14 @@ fn releases_share_a_program_unless_a_word_would_change_its_meaning() {
 }
 
 #[test]
+fn only_a_declaration_in_the_package_has_it_compiled_again() {
+    let external = "package p_test\n\nfunc TestOutside(t *testing.T) { _ = p.Exported }\n";
+    let package = package(&[external], &[(0, "TestOutside"), (0, "TestTable")]);
+    let is_inside = |tests: &[usize]| package.program(tests).0.is_inside(&package);
+    assert_eq!([is_inside(&[0]), is_inside(&[0, 1])], [false, true]);
+}
+
+#[test]
 fn two_versions_of_a_test_keep_its_name() {
     let package =
         package(&[OLD, &OLD.replace("'{'", "'}'"), OLD], &[0, 1, 2].map(|suite| (suite, "TestTable")));
