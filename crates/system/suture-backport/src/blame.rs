@@ -37,6 +37,8 @@ pub(crate) enum Place {
     },
     /// A `go.mod`, which the standard library has no part in.
     Requirements,
+    /// The C code of a Go program, which is compared as a whole.
+    CCode,
     Unknown,
 }
 
@@ -71,11 +73,14 @@ impl Complaint {
     /// The refusals of a comparison.
     pub fn of_report(report: &Report) -> Vec<Self> {
         let refusals = report.refusals.iter().filter(|refusal| refusal.code != RefusalCode::NoDifference);
-        let refused = refusals.map(|refusal| match refusal.symbol.as_str() {
-            "" => (&refusal.symbol, refusal.message.clone()),
-            symbol => (&refusal.symbol, format!("`{symbol}`: {}", refusal.message)),
+        let complaints = refusals.map(|refusal| match (refusal.symbol.as_str(), refusal.code) {
+            ("", RefusalCode::UnsupportedRuntime) => {
+                Self::at(Place::CCode, Obstacle::Comparison.because(&refusal.message), false)
+            }
+            ("", _) => Self::about("", refusal.message.clone()),
+            (symbol, _) => Self::about(symbol, format!("`{symbol}`: {}", refusal.message)),
         });
-        refused.map(|(symbol, why)| Self::about(symbol, why)).collect()
+        complaints.collect()
     }
 
     /// The complaints of a failed build. An error that no fix can have caused is returned.

@@ -211,7 +211,7 @@ impl Ports for JarFixes {
         let rate = |number: usize, place: &Place| {
             let is_cause = |file: &PathBuf| match place {
                 Place::Symbol(name) | Place::File { name, .. } => declares(file, name),
-                Place::Requirements | Place::Unknown => false,
+                Place::Requirements | Place::CCode | Place::Unknown => false,
             };
             if self.candidates[number].changes.keys().any(is_cause) { Match::Exact } else { Match::None }
         };

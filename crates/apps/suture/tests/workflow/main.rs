@@ -40,6 +40,7 @@ scenarios! {
     fix_debian_package
     fix_debian_without_id
     fix_foreign_links
+    fix_go_c_code
     fix_go_cache
     fix_go_checkout
     fix_go_dependency

@@ -1,10 +1,12 @@
 //! Rates how well a changed Go file explains a complaint.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 
 use super::candidate::{Candidate, FileChange};
-use super::source::words;
+use super::source::{imports, words};
 use crate::blame::{Match, Place};
+use suture_builder::go::files::is_go;
 use suture_builder::go::modules::STANDARD;
 
 pub(super) fn rate(place: &Place, file: &FileChange) -> Match {
@@ -16,9 +18,17 @@ pub(super) fn rate(place: &Place, file: &FileChange) -> Match {
         }
         Place::File { package, name } if *package == file.package => file.path.ends_with(name),
         Place::Requirements if file.owner.0 != STANDARD => false,
+        Place::CCode if has_c(file) => true,
         _ => return Match::None,
     };
     if is_exact { Match::Exact } else { Match::Package }
+}
+
+/// Whether the C compiler gets a part of a file.
+fn has_c(file: &FileChange) -> bool {
+    let is_source = |end| ["c", "cc", "cpp", "cxx", "h", "hh", "hpp", "hxx"].map(OsStr::new).contains(&end);
+    let imports_c = |text: &String| imports(text.as_bytes()).iter().any(|path| path == "C");
+    file.path.extension().is_some_and(is_source) || is_go(&file.path) && file.texts().iter().any(imports_c)
 }
 
 /// The digests of the edits that a file makes to the declarations in the name of a symbol.
