@@ -129,7 +129,8 @@ isolate_tmp
 isolate_files
 use_packaged_libraries
 isolate_environment
-sh -c "$SMALL_TABLES"
+# A caller that has made the namespaces itself may have kept the real network.
+sh -c "${SMALL_TABLES:-}"
 ip link set lo up
 hostname node1
 cd "$WORK"
