@@ -34,13 +34,15 @@ const TOOL: &str = r#"case ${1##*/}:$2 in
   link:-V=*) exec "$@" ;;
   link:*) ;;
   compile:*)
-    # Shadow fields need generics, which change no meaning in a module for an older Go.
+    # Shadow fields need generics, and a port may embed files. Neither changes a meaning in a module for an older Go.
     old= last=
     for argument; do
       case $argument in -lang=go1.?|-lang=go1.1[0-7]) old=$argument ;; esac
       last=$argument
     done
-    if [ -n "$old" ] && grep -qsE '(shadow\.|type |suture)Field\[' "${last%/*}"/*.go; then
+    needs='(shadow\.|type |suture)Field\['
+    case $old in *.1[67]) ;; *) needs="$needs|^//go:embed " ;; esac
+    if [ -n "$old" ] && grep -qsE "$needs" "${last%/*}"/*.go; then
       for argument; do
         shift
         [ "$argument" != "$old" ] || argument=-lang=go1.18

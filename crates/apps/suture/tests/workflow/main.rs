@@ -57,7 +57,9 @@ scenarios! {
     fix_go_parts
     fix_go_recipes
     fix_go_repaired
+    fix_go_requirements
     fix_go_shared_tests
+    fix_go_stack_object
     fix_go_tests
     fix_go_unconfirmed
     fix_jar_by_words

@@ -18,7 +18,7 @@ use suture_advisory::recipe::{Releases, Take};
 use suture_text::page::listed;
 
 pub(super) use self::choice::{Choice, FEW_DECLARATIONS};
-use super::trees::{Module, ModulePath, Trees, Versions, import, is_built};
+use super::trees::{Module, ModulePath, Required, Trees, Versions, import, is_built};
 use super::{merge, source};
 use crate::commits::Repositories;
 use crate::port::{Backport, Port, take_of};
@@ -168,8 +168,10 @@ impl Candidate {
         to: &Version,
         named: &BTreeSet<String>,
     ) -> Result<Self, BuildError> {
-        let (after, unlinked) = trees.required(module, to)?;
-        let before = from.map(|from| trees.required(module, from)).transpose()?.unwrap_or_default().0;
+        let Required { linked: after, unlinked, unmet } = trees.required(module, to)?;
+        let earlier = from.map(|from| trees.required(module, from)).transpose()?.unwrap_or_default();
+        unmet.check_since(&earlier.unmet)?;
+        let before = earlier.linked;
         let (mut packages, mut files) = (BTreeMap::new(), Vec::new());
         let mut changed = after.clone();
         changed.retain(|module, version| before.get(module) != Some(version));

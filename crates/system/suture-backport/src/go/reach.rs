@@ -43,7 +43,7 @@ pub(super) struct Reach {
     pub(super) keys: Keys,
     /// The words in the reached code, apart from types.
     pub(super) words: BTreeSet<String>,
-    /// Whether it leaves out dependencies, because a release changes too many.
+    /// Whether it leaves out dependencies, because a release changes too many, or in a way that no patch can follow.
     pub(super) is_partial: bool,
     /// Its selectors in each package.
     selectors: BTreeMap<ModulePath, BTreeSet<String>>,

@@ -9,7 +9,7 @@ use suture_advisory::incoming::FixLocation;
 use super::code::{Item, Key, Kind, Package};
 use super::outline::is_exported;
 use super::reach::{Extent, Keys, Packages, Reach};
-use super::trees::{Edited, ModulePath, Trees, Versions, import};
+use super::trees::{Edited, ModulePath, Required, Trees, Versions, import};
 use crate::judge::Doubt;
 use suture_builder::BuildError;
 use suture_builder::go::modules::{STANDARD, number, spelt};
@@ -246,9 +246,9 @@ impl Reference {
         (roots, extent): (Keys, Extent),
         version: &Version,
     ) -> Result<Reach, BuildError> {
-        let mut versions = trees.required(&self.module, version)?.0;
+        let Required { linked: mut versions, unmet, .. } = trees.required(&self.module, version)?;
         let whole = trees.scope(&self.packages, &versions);
-        let is_partial = whole.is_err();
+        let is_partial = whole.is_err() || !unmet.is_empty();
         let scope = whole.or_else(|_| {
             versions = self.at(Some(version));
             trees.scope(&self.packages, &versions)
@@ -332,7 +332,7 @@ impl Reference {
     ) -> Result<Keys, BuildError> {
         let mut all = reach.keys.clone();
         for release in releases {
-            let versions = trees.required(&self.module, release)?.0;
+            let versions = trees.required(&self.module, release)?.linked;
             for (owner, keys) in &mut all {
                 let (theirs, running) = (trees.code(owner, &versions)?, trees.code(owner, &Versions::new())?);
                 // A direct call wouldn't compile without such a method, so only formatting can tell that it is missing.

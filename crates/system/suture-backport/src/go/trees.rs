@@ -15,7 +15,7 @@ use suture_builder::changes::Content;
 use suture_builder::changes::{Changes, Upstream, differing};
 use suture_builder::go::files::{built_from, go_files, has_go_files, is_go, is_test};
 use suture_builder::go::modules::{Linked, STANDARD, fetch, is_path, number, releases, spelt};
-use suture_builder::go::requirements::GoMods;
+use suture_builder::go::requirements::{GoMods, Unmet};
 use suture_builder::go::versions::ModuleChange;
 use suture_builder::{BuildError, GoError};
 
@@ -43,7 +43,7 @@ pub(super) struct Trees<'a> {
     /// The path and the version of each module whose version is known, by the path under which it is imported.
     linked: BTreeMap<&'a str, (String, String)>,
     fetched: BTreeMap<(String, String), PathBuf>,
-    requirements: BTreeMap<(String, Version), (Versions, Versions)>,
+    requirements: BTreeMap<(String, Version), Required>,
     go_mods: GoMods,
     imports: BTreeMap<PathBuf, BTreeSet<String>>,
     releases: BTreeMap<String, Vec<Version>>,
@@ -53,6 +53,15 @@ pub(super) struct Trees<'a> {
     /// The declarations in each directory, and in each file by its digest.
     packages: BTreeMap<PathBuf, Rc<Package>>,
     parsed: BTreeMap<u64, Items>,
+}
+
+/// What a release requires.
+#[derive(Clone, Default)]
+pub(super) struct Required {
+    /// The versions of the modules that the program links, and of the others.
+    pub(super) linked: Versions,
+    pub(super) unlinked: Versions,
+    pub(super) unmet: Unmet,
 }
 
 /// The trees of one module.
@@ -212,12 +221,8 @@ impl<'a> Trees<'a> {
             .clone()
     }
 
-    /// The versions that a release requires of the linked modules, and of the others. Many fixes share a release.
-    pub(super) fn required(
-        &mut self,
-        module: &str,
-        version: &Version,
-    ) -> Result<(Versions, Versions), BuildError> {
+    /// Many fixes share a release.
+    pub(super) fn required(&mut self, module: &str, version: &Version) -> Result<Required, BuildError> {
         let key = (module.to_owned(), version.clone());
         if !self.requirements.contains_key(&key) {
             let change = ModuleChange::new(module, None, &spelt(module, version));
@@ -225,7 +230,8 @@ impl<'a> Trees<'a> {
                 change.ok_or_else(|| GoError::NotLinked { module: module.escape_debug().to_string() })?;
             let (changes, fix) = self.recipe.with_requirements(&[change], &mut self.go_mods)?;
             let linked = changes.into_iter().map(|change| (change.module, change.to)).collect();
-            self.requirements.insert(key.clone(), (linked, fix.unlinked));
+            self.requirements
+                .insert(key.clone(), Required { linked, unlinked: fix.unlinked, unmet: fix.unmet });
         }
         Ok(self.requirements[&key].clone())
     }

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::fmt::Debug;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,7 @@ pub(crate) struct GoMod {
     go_debug: Option<Vec<BTreeMap<String, String>>>,
 }
 
-#[derive(PartialEq, Deserialize)]
+#[derive(Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Module {
     path: String,
@@ -38,7 +39,7 @@ struct Module {
     version: String,
 }
 
-#[derive(PartialEq, Deserialize)]
+#[derive(Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Replace {
     old: Module,
@@ -106,6 +107,26 @@ impl GoMods {
     }
 }
 
+/// What some releases ask for in their `go.mod`, and no patch can give: each reason with the wanted value, and the release.
+#[derive(Debug, Clone, Default)]
+pub struct Unmet(BTreeMap<(String, String), String>);
+
+impl Unmet {
+    /// Whether a patch can follow all of it.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Refuses the change from an `earlier` release, unless that asks for the same.
+    pub fn check_since(&self, earlier: &Self) -> Result<(), GoError> {
+        let mut all = self.0.iter().chain(&earlier.0);
+        let changed = all.find(|(key, _)| self.0.contains_key(*key) != earlier.0.contains_key(*key));
+        changed.map_or(Ok(()), |((why, _), release)| {
+            Err(GoError::Requirement { release: release.clone(), why: why.clone() })
+        })
+    }
+}
+
 fn order(one: &str, other: &str) -> Option<Ordering> {
     let parse = |version: &str| semver::Version::parse(version.strip_prefix('v')?).ok();
     Some(parse(one)?.cmp_precedence(&parse(other)?))
@@ -153,18 +174,18 @@ impl Recipe<'_> {
             else {
                 continue;
             };
-            let refused = |why| Err(GoError::Requirement { release: format!("{module} {to}"), why }.into());
             let [old, new] = [files.of(&module, from)?, files.of(&module, &to)?];
+            let mut unmet = |why: String, wanted: &dyn Debug| {
+                fix.unmet.0.insert((why, format!("{wanted:?}")), format!("{module} {to}"));
+            };
             // Go obeys these two directives only in the main module.
-            let replaced = linked
-                .iter()
-                .map(|(required, _)| required.path)
-                .find(|path| old.replacements(path) != new.replacements(path));
-            if let Some(path) = replaced.filter(|_| is_main) {
-                return refused(format!("it changes the replacement of {path}"));
+            for path in linked.iter().map(|(required, _)| required.path).filter(|_| is_main) {
+                if old.replacements(path) != new.replacements(path) {
+                    unmet(format!("it changes the replacement of {path}"), &new.replacements(path));
+                }
             }
             if is_main && old.go_debug != new.go_debug {
-                return refused("it changes the defaults of GODEBUG".to_owned());
+                unmet("it changes the defaults of GODEBUG".to_owned(), &new.go_debug);
             }
             let is_new = |required: &&Module| old.require.iter().flatten().all(|before| before != *required);
             for Module { path, version } in new.require.iter().flatten().filter(is_new) {
@@ -181,12 +202,11 @@ impl Recipe<'_> {
                     Some(Ordering::Greater) if used.is_some() => {
                         pending.push((path.clone(), version.clone()));
                     }
-                    Some(Ordering::Less) => return refused(format!("it lowers {path} to {version}")),
-                    _ => {
-                        return refused(format!(
-                            "it requires {path} {version}, and the program has a replacement of that module"
-                        ));
-                    }
+                    Some(Ordering::Less) => unmet(format!("it lowers {path}"), version),
+                    _ => unmet(
+                        format!("it raises {path}, and the program has a replacement of that module"),
+                        version,
+                    ),
                 }
             }
         }

@@ -9,7 +9,7 @@ use super::files::{built_from, go_files, has_go_files, is_go};
 use super::modules::{STANDARD, fetch, is_path};
 use super::port;
 use super::recipe::Recipe;
-use super::requirements::GoMods;
+use super::requirements::{GoMods, Unmet};
 use crate::error::{BuildError, GoError};
 use crate::module_fix::ModuleFix;
 use crate::patch;
@@ -73,6 +73,7 @@ impl Recipe<'_> {
         } else {
             (changes.to_vec(), ModuleFix::default())
         };
+        resolved.unmet.check_since(&Unmet::default())?;
         let (mut fix, mut unused) = (Vec::new(), only.iter().collect::<BTreeSet<_>>());
         for ModuleChange { module, from, to } in &changes {
             let (own, _) = self.place(module, source)?;

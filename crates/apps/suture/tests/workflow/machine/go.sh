@@ -2,13 +2,13 @@
 # shellcheck shell=bash
 export GOPROXY=file://$WORK/proxy GOSUMDB=off GOPATH=$WORK/go GOMODCACHE=$WORK/go/mod GOBIN=$WORK/bin CGO_ENABLED=0
 
-# Usage: [TESTS=SOURCE] go_module PATH VERSION [GO_MOD_LINE...] < SOURCE   Publishes a module with one file, and its tests.
+# Usage: [TESTS=SOURCE] [GO_LANGUAGE=1.19] go_module PATH VERSION [GO_MOD_LINE...] < SOURCE   Publishes a module with one file, and its tests.
 go_module() {
   local tree=$WORK/modules/$1@$2 versions=$WORK/proxy/$1/@v
   mkdir -p "$tree" "$versions"
   cat > "$tree/source.go"
   [ -z "${TESTS:-}" ] || echo "$TESTS" > "$tree/source_test.go"
-  printf '%s\n' "module $1" 'go 1.19' "${@:3}" > "$tree/go.mod"
+  printf '%s\n' "module $1" "go ${GO_LANGUAGE:-1.19}" "${@:3}" > "$tree/go.mod"
   cp "$tree/go.mod" "$versions/$2.mod"
   printf '{"Version": "%s"}\n' "$2" > "$versions/$2.info"
   echo "$2" >> "$versions/list"

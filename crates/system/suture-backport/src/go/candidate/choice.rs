@@ -117,6 +117,8 @@ impl Lister<'_, '_> {
         let between =
             |before| Candidate::between(self.trees, self.compared, module, Some(before), fixed, packages);
         let last = before.as_ref().map(between).transpose();
+        // The obstacle of the fixing release itself is the better reason.
+        let upgrade = if last.is_err() { upgrade.or(Ok(None)) } else { upgrade };
         let [whole, release] = [&upgrade, &last].map(|found| found.iter().flatten().next());
         let plain =
             whole.zip(release).and_then(|(whole, release)| whole.without_earlier_methods(release, fix));

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use semver::Version;
 
 use super::super::code::{Key, Kind, Package};
-use super::super::merge::declarations::with_imports;
+use super::super::merge::declarations::{with_imports, with_old_packages};
 use super::super::outline::{Declaration, Outline, is_exported, select};
 use super::super::reach::{Extent, Keys, Reach};
 use super::super::reference::{Reference, filtered, is_stamp, shown};
@@ -66,9 +66,9 @@ impl Candidate {
         reference: &Reference,
         roots: Keys,
     ) -> Result<Option<Self>, BuildError> {
-        let fixed = trees.required(&self.module, &self.version)?.0;
+        let fixed = trees.required(&self.module, &self.version)?.linked;
         let before = reference.before.as_ref().map(|before| trees.required(&self.module, before));
-        let before = before.transpose()?.unwrap_or_default().0;
+        let before = before.transpose()?.unwrap_or_default().linked;
         let (near, mut kept) = (reference.reach(trees, (roots, Extent::Near), &self.version)?, Keys::new());
         for owner in near.keys.keys() {
             let sides = [trees.code(owner, &before)?, trees.code(owner, &fixed)?];
@@ -105,7 +105,7 @@ impl Candidate {
         mut kept: Keys,
         limit: usize,
     ) -> Result<Option<Self>, BuildError> {
-        let fixed = trees.required(&self.module, &self.version)?.0;
+        let fixed = trees.required(&self.module, &self.version)?.linked;
         loop {
             let size = kept.values().flatten().count();
             if size > limit {
@@ -176,7 +176,10 @@ impl FileChange {
         let [old, new] = self.texts();
         let (before, mut after) = (Outline::of(&old), Outline::of(&new));
         after.preamble = if self.new.is_some() { after.preamble } else { before.preamble };
-        let text = select(&before, &after, &|one| one.keys().any(|key| kept.contains(&key)));
+        let is_kept = |one: &Declaration<'_>| one.keys().any(|key| kept.contains(&key));
+        let taken: String =
+            after.declarations.iter().filter(|one| is_kept(one)).map(|one| one.text).collect();
+        let text = with_old_packages(&select(&before, &after, &is_kept), &old, &taken);
         // The declarations that stay old may need an import that the release has dropped.
         let text = with_imports(&with_imports(&text, [&old, &old, &new]), [&new, &new, &old]);
         self.declarations = changed_declarations(&old, &text);

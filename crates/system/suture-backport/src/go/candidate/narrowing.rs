@@ -40,8 +40,9 @@ impl Candidate {
         (mut roots, mut kept): (Keys, Names),
         limit: usize,
     ) -> Result<Option<Self>, BuildError> {
-        let (versions, count) =
-            (trees.required(&self.module, &self.version)?.0, |all: &Names| all.values().flatten().count());
+        let (versions, count) = (trees.required(&self.module, &self.version)?.linked, |all: &Names| {
+            all.values().flatten().count()
+        });
         let changes = self.names();
         loop {
             for (owner, names) in &kept {

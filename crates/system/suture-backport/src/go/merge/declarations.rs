@@ -104,6 +104,21 @@ fn import(line: &str) -> Option<&str> {
     (own.ends_with('"') && own.matches('"').count() == 2 && own.split(' ').count() <= 2).then_some(own)
 }
 
+fn qualifier(import: &str) -> &str {
+    let last = || words(import).filter(|word| *word != "v2").last().unwrap_or_default();
+    import.split_once(' ').map_or_else(last, |(alias, _)| alias)
+}
+
+/// Gives a qualifier its `old` package back, if the release uses it for another one and the `taken` code doesn't use it.
+pub(in super::super) fn with_old_packages(text: &str, old: &str, taken: &str) -> String {
+    let (before, now, taken) = (Imports::of(old), Imports::of(text), Imports(BTreeSet::new(), bare(taken)));
+    let moved = now.0.difference(&before.0).filter(|own| taken.uses(own) == 0 && now.uses(own) > 0);
+    moved.fold(text.to_owned(), |text, own| {
+        let former = before.0.difference(&now.0).find(|other| qualifier(other) == qualifier(own));
+        text.replacen(own, former.unwrap_or(own), 1)
+    })
+}
+
 /// A file's imports, and its code without comments and literals.
 struct Imports<'a>(BTreeSet<&'a str>, String);
 
@@ -115,10 +130,7 @@ impl<'a> Imports<'a> {
 
     /// How often the code qualifies a name with that of an import.
     fn uses(&self, import: &str) -> usize {
-        let name = match import.split_once(' ') {
-            Some((alias, _)) => alias,
-            None => words(import).filter(|word| *word != "v2").last().unwrap_or_default(),
-        };
+        let name = qualifier(import);
         let is_qualifier = |(at, _): &(usize, &str)| {
             !self.1[..*at].ends_with(|letter: char| letter.is_alphanumeric() || "_.".contains(letter))
         };
@@ -174,6 +186,13 @@ mod tests {
     fn imports_follow_the_merged_code() {
         let sides = [("a z", "a.A; x; z.Z"), ("a m z", "a.A; x; z.Z"), ("m n z", "m.M; x; z.Z")];
         assert_eq!(merged(sides).unwrap(), "z import m func f m M x z Z");
+    }
+
+    #[test]
+    fn code_that_stays_old_keeps_the_packages_of_its_qualifiers() {
+        let file = |owner| format!("package p\n\nimport \"{owner}/wire\"\n\nfunc f() {{ wire.Read() }}\n");
+        assert_eq!(with_old_packages(&file("new"), &file("old"), "func g() {}"), file("old"));
+        assert_eq!(with_old_packages(&file("new"), &file("old"), "func g() { wire.Write() }"), file("new"));
     }
 
     #[test]
