@@ -21,7 +21,7 @@ const ANALYSIS: [&str; 16] = [
     "go/src/changes/recomputed",
     "go/src/changes/repairs",
 ];
-const ANALYSIS_LINES_MAX: usize = 18_168;
+const ANALYSIS_LINES_MAX: usize = 18_167;
 /// How many files outside an `arch` module may decode x86.
 const DECODERS_MAX: usize = 17;
 

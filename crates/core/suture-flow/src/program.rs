@@ -17,6 +17,7 @@ pub type Site = (Id, usize);
 pub enum Shape {
     Text,
     Slice,
+    Status,
     Other,
 }
 

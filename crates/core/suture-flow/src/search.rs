@@ -100,6 +100,13 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
         })
     }
 
+    /// The places that keep an object which a loop has at this step, and which `function` changes.
+    pub fn holders(program: &'a P, function: Id, (id, at): Site) -> Vec<Keeper> {
+        Self::run(program, function, |search, first| {
+            search.keep_in_loop(&first.moved_to(id, Vec::new(), 0), (at, at), Keeper::Function(id));
+        })
+    }
+
     fn run(program: &'a P, function: Id, begin: impl FnOnce(&mut Self, &Context)) -> Vec<Keeper> {
         let mut search = Self {
             program,
@@ -115,15 +122,9 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
             &Context { function, change, calls, path, distance: 0, is_certain: true, is_plain: false },
         );
         while let Some((own, lead)) = search.open.pop_front() {
+            let call = own.calls.last().copied();
             match lead {
-                _ if !seen.insert((
-                    own.function,
-                    own.change,
-                    own.is_certain,
-                    own.is_plain,
-                    own.calls.last().copied(),
-                    lead,
-                )) => {}
+                _ if !seen.insert((own.function, own.change, own.is_certain, own.is_plain, call, lead)) => {}
                 Lead::Value(origin) => search.follow(&own, origin),
                 Lead::Behind(at, place) => search.find_owner(&own, (at, place)),
             }
@@ -151,23 +152,16 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
         if !counts {
             self.lose_number(context, "a request has stored");
         } else if self.found.insert(keeper) {
-            self.program
-                .memo()
-                .paths
-                .borrow_mut()
-                .entry((self.start, keeper))
-                .or_insert_with(|| context.path.clone());
+            let mut paths = self.program.memo().paths.borrow_mut();
+            paths.entry((self.start, keeper)).or_insert_with(|| context.path.clone());
         }
     }
 
     /// Startup code has no requests, so what it hands out lasts.
     fn keep_if_early(&mut self, context: &Context, at: usize) {
         if context.change == Change::Computed {
-            self.keep(
-                &Context { change: Change::Chosen, ..context.clone() },
-                at,
-                Keeper::Function(context.function),
-            );
+            let early = Context { change: Change::Chosen, ..context.clone() };
+            self.keep(&early, at, Keeper::Function(context.function));
         }
     }
 
@@ -246,11 +240,11 @@ impl<'a, 'd, P: Program<'d>> Search<'a, P> {
 
 impl Context {
     fn doubtful_if(&self, is_doubtful: bool) -> Self {
-        Self {
-            is_certain: self.is_certain && !is_doubtful,
-            is_plain: self.is_plain && !is_doubtful,
-            ..self.clone()
-        }
+        if is_doubtful { Self { is_certain: false, ..self.holding() } } else { self.clone() }
+    }
+
+    fn holding(&self) -> Self {
+        Self { is_plain: false, ..self.clone() }
     }
 
     /// A cache answers in place of the function, so any change of that counts.

@@ -91,6 +91,16 @@ fn a_loop_keeps_what_a_later_round_uses_whatever_it_waits_for() {
 }
 
 #[test]
+fn the_loop_of_a_function_with_a_result_leaves_the_answer_to_its_caller() {
+    let decoder = worker("runtime.chanrecv1", "Call @fmt.Println s0").replace("Return", "Return r0");
+    let with = |usage| format!("{decoder}\nfunc main.serve\n r0 = Call @main.work\n {usage} r0\n Return");
+    let open = "may loop in main.work\nmakes values that may outlast a loop in main.work";
+    check(Change::Computed, &with("flags = Compare"), open);
+    let kept = format!("Variable main.kept: main.limit main.work main.serve\n{open}");
+    check(Change::Computed, &with("Store @main.kept"), &kept);
+}
+
+#[test]
 fn a_bound_gives_a_doubt() {
     let passes = |from, to| format!("func main.{from}\n Call @main.{to} r0\n Return\n");
     let first = "func main.serve\n r0 = Call @main.limit\n Call @main.a r0\n Return\n";

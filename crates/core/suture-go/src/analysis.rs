@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
+use suture_change::paths::nearest;
 use suture_diff::formulas::fingerprint;
 use suture_flow::{Action, Body, Effect, Memo, Models, Place, Program as Flow, Received, Shape, Site};
 
@@ -184,6 +185,7 @@ impl<'d> Flow<'d> for Analysis<'_, 'd> {
         let shape = |kind: &str| match kind {
             "string" => Shape::Text,
             _ if kind.starts_with("[]") => Shape::Slice,
+            "" | "error" | "bool" | "int" | "int32" | "int64" | "uint32" | "uint64" => Shape::Status,
             _ => Shape::Other,
         };
         passing::typed(self.program, function, is_result)
@@ -215,16 +217,22 @@ impl<'d> Flow<'d> for Analysis<'_, 'd> {
         let (program, symbol) = (self.program, self.program.symbol(user));
         let is_receiver =
             |id: &Id| self.is_function(*id) && !HELPERS.iter().any(|part| self.name(*id).contains(part));
-        let all = symbol.references.iter().enumerate();
-        let own =
-            all.filter(|(_, own)| own.field().is_some() && program.behind_value(own.target) == function);
-        own.map(|(index, reference)| {
-            let mut later =
-                symbol.references[index + 1..].iter().map(|next| program.behind_value(next.target));
-            let is_call = arch::is_call(program.bytes(symbol), reference.offset as usize);
-            (!is_call).then(|| later.find(is_receiver).map_or("", |id| self.name(id)))
-        })
-        .collect()
+        // The compiler may put the call that gets a value before the code that makes it.
+        let receiver = |offset: usize| {
+            let body = self.is_function(user).then(|| self.body(user))?;
+            let next = |at: usize| body.next[at].clone();
+            let first = body.steps_with(function).find(|at| body.steps[*at].bytes.contains(&offset))?;
+            let at = nearest(next(first), |at| body.target(at).is_some_and(|id| is_receiver(&id)), next)?;
+            Some(self.name(body.target(at)?))
+        };
+        let own = symbol
+            .references
+            .iter()
+            .filter(|own| own.field().is_some() && program.behind_value(own.target) == function);
+        let offsets = own.map(|own| own.offset as usize);
+        offsets
+            .map(|at| (!arch::is_call(program.bytes(symbol), at)).then(|| receiver(at).unwrap_or("")))
+            .collect()
     }
 
     fn methods_called_by(&self, function: Id) -> &[&'d str] {

@@ -142,6 +142,7 @@ impl<'p, 'd> Changes<'p, 'd> {
         let state = old_state::find(&edits, &functions, &variables.overwritten, !options.below.is_empty());
         let stores = if refusals.is_empty() { stores::find(&edits, start.hooks) } else { Stores::default() };
         let parked = parked::find(&edits, &functions, &awaited, &state.in_loops);
+        let counted = old_code::without_spent_closures(&edits.sides[0], old_code.functions);
         drop(edits);
         let waits = [(old, "on"), (new, "off")].into_iter().zip(&awaited).flat_map(|((program, switch), all)| {
             all.iter().map(move |(id, Wait { why, .. })| {
@@ -166,7 +167,7 @@ impl<'p, 'd> Changes<'p, 'd> {
             errors: start.errors,
             hooks: start.hooks,
             base: Base::default(),
-            old_code: old_code.functions,
+            old_code: counted,
             data: variables.changes,
             awaited,
             parked,

@@ -17,6 +17,10 @@ impl<'d, P: Program<'d>> Search<'_, P> {
         for (origin, place) in body.find_origins(at, place, true) {
             let Some(origin) = origin else {
                 self.find_owner_in_callers(context, at, place);
+                // No caller uses the object with which a thread begins, but the thread does.
+                if context.is_certain && context.calls.is_empty() && program.is_thread(context.function) {
+                    self.add(&context.holding(), Lead::Value((None, place)));
+                }
                 continue;
             };
             let step = &body.steps[origin];
@@ -29,10 +33,7 @@ impl<'d, P: Program<'d>> Search<'_, P> {
             } else if step.action == Action::Call {
                 // An object that a caller only lends is the state of some work, such as a parser.
                 let is_lent = context.distance > context.calls.len() && !body.is(at, Action::Store);
-                self.add(
-                    &Context { is_plain: false, ..context.doubtful_if(is_lent) },
-                    Lead::Value((Some(origin), place)),
-                );
+                self.add(&context.doubtful_if(is_lent).holding(), Lead::Value((Some(origin), place)));
                 // A callee may have looked it up in a table.
                 if context.is_unlimited() && !body.does(origin, Effect::Allocates) {
                     let (parameters, variables) = roots(program, context.function, used);

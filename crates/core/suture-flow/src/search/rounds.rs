@@ -44,12 +44,20 @@ impl<'d, P: Program<'d>> Search<'_, P> {
         }
     }
 
-    /// Only a loop that is known to serve is a keeper in each process.
+    /// Only a loop that is known to serve is a keeper in each process. That of a decoder leaves the answer to its callers.
     pub(super) fn keep_in_loop(&mut self, context: &Context, (origin, at): (usize, usize), keeper: Keeper) {
-        if self.program.serving(context.function).contains(&at) {
+        let (program, function) = (self.program, context.function);
+        let (serves, mut results) =
+            (program.serving(function).contains(&at), program.signature(function, true));
+        results.retain(|(_, shape)| serves && *shape != Shape::Status);
+        if serves && results.is_empty() {
             self.keep(context, origin, keeper);
-        } else if context.change == Change::Computed {
-            self.program.memo().loops.borrow_mut().insert((self.start, keeper.id()));
+        } else if serves || context.change == Change::Computed {
+            program.memo().loops.borrow_mut().insert((self.start, keeper.id()));
+        }
+        for (place, _) in results {
+            self.give_up("may outlast a loop", function);
+            self.returned(&context.holding(), program.body(function).inside(place));
         }
     }
 

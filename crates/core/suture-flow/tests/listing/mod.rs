@@ -99,8 +99,10 @@ impl<'d> Program<'d> for Listing<'d> {
     fn body(&self, function: Id) -> Rc<Body<'d>> {
         self.bodies.get(&function).cloned().unwrap_or_else(|| Rc::new(Body::new(vec![], vec![], 0, &MODELS)))
     }
-    fn signature(&self, _: Id, _: bool) -> Vec<(Place, Shape)> {
-        vec![(PASSED[0], Shape::Other)]
+    fn signature(&self, function: Id, is_result: bool) -> Vec<(Place, Shape)> {
+        let body = self.body(function);
+        let is_plain = is_result && body.all(Action::Return).all(|at| body.steps[at].reads.is_empty());
+        vec![(PASSED[0], if is_plain { Shape::Status } else { Shape::Other })]
     }
     fn targets(&self, id: Id) -> impl Iterator<Item = Id> {
         self.bodies.get(&id).into_iter().flat_map(|body| &body.steps).filter_map(|step| Some(step.symbol?.0))

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use suture_flow::{Action, Body, Effect, Keeper, PASSED, Phases as _, Place, Program as _, Search, reach};
+use suture_flow::{
+    Action, Body, Effect, Keeper, PASSED, Phases as _, Place, Program as _, Search, Use, reach,
+};
 
 use super::edits::{Edit, Edits};
 use crate::analysis::{Analysis, Input, Output, Sink, is_barrier_buffer};
@@ -157,7 +159,7 @@ pub(super) fn keepers<'o, 'd: 'o>(
     let stores = outdated.filter(|output| is_dropped(edits, edit, output));
     let stores =
         stores.map(|output| (output.at, body.steps[output.at].pointer.map_or(PASSED[0], |(base, _)| base)));
-    let served = stores.chain(others.clone()).filter_map(|pointer| serving_owner(old, before, pointer));
+    let served = stores.chain(others.clone()).flat_map(|pointer| serving_owner(old, before, pointer));
     served.chain(Search::owners(old, before, &others)).chain(variables).collect()
 }
 
@@ -225,21 +227,20 @@ fn array_copies(analysis: &Analysis<'_, '_>, function: Id) -> Vec<(usize, Place)
     moves(&body).filter_map(of_parameter).collect()
 }
 
-/// The function whose serving loop passes down the object that a step uses, which then lives as long as a connection.
-pub(super) fn serving_owner(
-    old: &Analysis<'_, '_>,
-    function: Id,
-    (at, place): (usize, Place),
-) -> Option<Keeper> {
+/// The functions whose serving loops pass down the object that a step uses, which then lives as long as a connection.
+pub(super) fn serving_owner(old: &Analysis<'_, '_>, function: Id, (at, place): Use) -> Vec<Keeper> {
     let origins = |(id, at, place)| old.body(id).origins(at, place).into_iter();
     let uses = reach([(function, at, place)], usize::MAX, |used| {
         let parameters = origins(used).filter(|(origin, place)| origin.is_none() && PASSED.contains(place));
         parameters
             .flat_map(move |(_, place)| old.sites(used.0).into_iter().map(move |(id, at)| (id, at, place)))
     });
-    uses.into_iter().find_map(|used @ (id, at, _)| {
+    let is_kept = |used @ &(id, at, _): &_| {
         let serving = old.serving(id);
-        let is_older = origins(used).any(|(origin, _)| origin.is_none_or(|made| !serving.contains(&made)));
-        (serving.contains(&at) && is_older).then_some(Keeper::Function(id))
-    })
+        serving.contains(&at) && origins(*used).any(|(made, _)| made.is_none_or(|at| !serving.contains(&at)))
+    };
+    uses.into_iter()
+        .filter(is_kept)
+        .flat_map(|(id, at, _)| Search::holders(old, function, (id, at)))
+        .collect()
 }

@@ -67,8 +67,23 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
     for (side, analysis) in edits.sides.iter().enumerate() {
         let leading = callers(analysis, replaced().map(|(edit, _)| edit.ids[side]), usize::MAX);
         for edit in &edits.all {
-            if let Some((why, callee)) = passes_otherwise(edits, edit, side, &leading) {
-                found.wait(side, edit.ids[side], why, callee);
+            let function = edit.ids[side];
+            match passes_otherwise(edits, edit, side, &leading) {
+                Some((why, Some(callee))) => found.wait(side, function, why, Some(callee)),
+                // Any replaced function below may get the object. A call of a value gets none that is on the stack.
+                Some((why, None)) => {
+                    let callees = |id| analysis.targets(id).filter(|id| leading.contains(id));
+                    let below = reach(callees(function), usize::MAX, callees);
+                    for id in replaced().map(|(other, _)| other.ids[side]).filter(|id| below.contains(id)) {
+                        found.wait(side, function, why.clone(), Some(analysis.name(id)));
+                    }
+                    found.awaited[side].entry(function).or_insert_with(|| Wait {
+                        why,
+                        partners: [String::new()].into(),
+                        ..Wait::default()
+                    });
+                }
+                None => {}
             }
         }
         for (inner, below) in replaced() {
@@ -240,7 +255,7 @@ pub(super) fn may_call_indirectly(analysis: &Analysis<'_, '_>, function: Id, cal
         && callers(analysis, [callee], 1).into_iter().any(is_value)
 }
 
-/// Why the arguments of a frame on one side don't suit the functions of the other, and the callee if it is known.
+/// Why the arguments of a frame on one side don't suit the functions of the other, and the callee if only that matters.
 /// `leading` reach a replaced function.
 fn passes_otherwise<'d>(
     edits: &Edits<'_, 'd>,
@@ -270,7 +285,7 @@ fn passes_otherwise<'d>(
                 && !is_only_copied_here
                 && (!other.inputs.contains(&Input::Frame) || lacking().any(is_allocator))
             {
-                return Some((ON_STACK.to_owned(), Some(analysis.name(callee))));
+                return Some((ON_STACK.to_owned(), None));
             }
             let differs = lacking().any(|input| *input == COPY || is_replaced && *input != Input::Frame);
             let why = || format!("passes other arguments to {name} than the other build");

@@ -6,6 +6,7 @@ use suture_delta::go::OldCode;
 use suture_delta::model::Range;
 use suture_delta::refusal::{Refusal, RefusalCode};
 use suture_diff::Options;
+use suture_flow::{Action, Body, Effect, Origin, Place, Program as _, Use};
 
 use super::RESTART;
 use super::pairs::{Apart, Pairs};
@@ -109,6 +110,43 @@ fn unreachable_values(old: &Program<'_, '_>, id: Id, why: Option<Apart>) -> Refu
         old.symbol(id).name
     );
     old.refusal(id, code, &message, &help)
+}
+
+/// The closure of a `go` statement runs only in its goroutine, which is counted. Afterwards it is garbage, and may stay so for long.
+pub(super) fn without_spent_closures(
+    old: &Analysis<'_, '_>,
+    mut all: Vec<(Id, OldCode)>,
+) -> Vec<(Id, OldCode)> {
+    for (id, code) in all.iter_mut().filter(|(_, code)| code.closure_size > 0) {
+        if old.sites(*id).into_iter().all(|(user, at)| only_starts(&old.body(user), at)) {
+            code.closure_size = 0;
+        }
+    }
+    all
+}
+
+/// Whether the address that a step takes goes only into a new object, and that only to a new goroutine.
+fn only_starts(body: &Body<'_>, at: usize) -> bool {
+    let is_started = |object @ (made, _): Origin| {
+        let is_own = |(at, place): Use| match body.steps[at].action {
+            Action::Load | Action::Store => !body.steps[at].reads.contains(&place),
+            _ => body.does(at, Effect::Starts),
+        };
+        let is_lent = |place| {
+            body.steps.iter().any(|step| {
+                matches!((step.address, place), (Some(start), Place::Slot(slot)) if start == slot)
+                    || step.loans.iter().any(|loan| loan.1 == place)
+            })
+        };
+        made.is_some_and(|at| body.does(at, Effect::Allocates))
+            && body.possible_uses(object).into_iter().all(is_own)
+            && !body.places(object).any(is_lent)
+    };
+    let is_stored = |(at, _): Use| {
+        let base = body.steps[at].base().filter(|_| body.is(at, Action::Store));
+        base.is_some_and(|base| body.origins(at, base).into_iter().all(is_started))
+    };
+    body.is(at, Action::Compute) && body.users(at).next().is_some() && body.users(at).all(is_stored)
 }
 
 /// The most bytes that a closure of this function has on the heap, or 0 if none is there.

@@ -85,39 +85,25 @@ pub(super) fn keepers(edits: &Edits<'_, '_>, edit: &Edit<'_>, counted: &[Id]) ->
                 outputs.extend(
                     edit.outputs[0].iter().filter(|output| output.at == at && !holds_counted(output)),
                 );
-                if !extends_result(&body, at, base) {
-                    found.extend(copies::serving_owner(old, function, (at, base)));
-                    let is_lookup =
-                        |made: usize| body.is(made, Action::Call) && !names::is_runtime(body.callee(made));
-                    if body.makers(at, base).any(is_lookup) {
-                        let (parameters, variables) = roots(old, function, (at, base));
-                        pointers.extend(parameters.into_iter().map(|place| (0, place)));
-                        found.extend(variables.into_iter().map(Keeper::Variable));
-                    }
+                found.extend(copies::serving_owner(old, function, (at, base)));
+                let is_lookup = |made| body.is(made, Action::Call) && !names::is_runtime(body.callee(made));
+                if body.makers(at, base).any(is_lookup) {
+                    let (parameters, variables) = roots(old, function, (at, base));
+                    pointers.extend(parameters.into_iter().map(|place| (0, place)));
+                    found.extend(variables.into_iter().map(Keeper::Variable));
                 }
             }
             Some(base) => pointers.push((at, base)),
         }
     }
     let outputs: Vec<_> = outputs.into_iter().map(|output| (output, Change::Computed)).collect();
-    found.extend(pointers.iter().filter_map(|pointer| copies::serving_owner(old, function, *pointer)));
+    found.extend(pointers.iter().flat_map(|pointer| copies::serving_owner(old, function, *pointer)));
     found.extend(Search::owners(old, function, &pointers));
     found.extend(old.keepers(function, &outputs));
     if fields.are_cut(&formulas) {
         old.doubt(function, || TOO_INTRICATE.to_owned());
     }
     found
-}
-
-/// Whether a store appends to a slice that the function returns. Its callers decide how long that lives.
-fn extends_result(body: &Body<'_>, store: usize, base: Place) -> bool {
-    let arrays = body.origins(store, base);
-    let returns = body.all(Action::Return);
-    let mut results =
-        returns.flat_map(|at| body.steps[at].reads.iter().flat_map(move |place| body.origins(at, *place)));
-    body.appends(store)
-        && arrays.iter().all(|(origin, _)| origin.is_some())
-        && results.any(|result| arrays.contains(&result))
 }
 
 /// Whether a copy moves bytes within the buffer that the first parameter points to.

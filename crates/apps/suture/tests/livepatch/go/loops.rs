@@ -59,3 +59,59 @@ fn a_loop_is_old_state_until_its_last_goroutine_from_before_the_switch_leaves() 
         assert_eq!(pair.operate(&["toggle", "on"], &target, &LONG).exit, Some(6));
     }
 }
+
+/// Both loops read, and note a changed verdict in the object that they return. Only a session outlives its request.
+const DECODERS: &str = r#"package main
+import ("bufio"; "os")
+type header struct{ isLarge bool; size int }
+var input = bufio.NewReader(os.Stdin)
+var current *header
+func isLarge(n byte) bool { return n > «100|50» }
+func decode() *header {
+	own := new(header)
+	for {
+		n, _ := input.ReadByte()
+		if n == '\n' { return own }
+		if own.size++; isLarge(n) { own.isLarge = true }
+	}
+}
+func serve() { USE; os.Stdout.WriteString("done\n") }
+func main() { for { serve(); println(current) } }
+"#;
+
+#[test]
+fn the_caller_of_a_decoder_decides_whether_the_values_of_its_loop_last() {
+    for (usage, expected) in [("println(decode().isLarge)", "unknown"), ("current = decode()", "found")] {
+        let (_, built) = changed(INSTALLED, &DECODERS.replace("USE", usage), "");
+        assert_eq!(built.json["old_state"], expected, "{built:?}");
+        let list = if expected == "found" { "already_run" } else { "in_loops" };
+        assert_eq!(listed(&built, list, &["function"]), ["main.isLarge"], "{built:?}");
+    }
+}
+
+/// The fix changes what both closures capture. Each line starts them, and waits for their end.
+const STARTS: &str = r#"package main
+import ("bufio"; "os")
+var done = make(chan int)
+var again func()
+func once(a, b int) { go func() { done <- a «|+ b» }(); <-done }
+func kept(a, b int) { own := func() { done <- a «|+ b» }; go own(); again = own; <-done }
+func main() {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); os.Stdout.WriteString("done\n") {
+		if lines.Text() == "again" { go again(); <-done } else { once(1, 2); kept(1, 2) }
+	}
+}
+"#;
+
+#[test]
+fn a_closure_that_only_began_a_goroutine_is_no_old_code() {
+    let (pair, built) = changed(INSTALLED, STARTS, "");
+    assert_eq!(built.exit, Some(0), "{built:?}");
+    let mut target = pair.start();
+    assert_eq!(target.ask("start"), "done");
+    assert_eq!(pair.operate(&["apply"], &target, &LONG).exit, Some(6));
+    let kept = serde_json::json!([{"function": "main.kept.func1", "goroutines": 0, "closures": 1}]);
+    crate::surroundings::until("the end of both goroutines", || {
+        pair.ps(&target)["patches"][0]["old_code"] == kept
+    });
+}

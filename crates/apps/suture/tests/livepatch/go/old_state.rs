@@ -153,6 +153,14 @@ fn what_a_changed_loop_collects_in_a_slice_may_outlive_its_frame() {
 }
 
 #[test]
+fn the_object_with_which_a_goroutine_begins_keeps_what_is_stored_in_it() {
+    let source = OWN_SLICE.replace("LOOP", "words := strings.Fields(s.name)");
+    let (_, built) =
+        changed(INSTALLED, &source.replace("return words", r#"return append(words, "«a|b»")"#), "");
+    assert_eq!(listed(&built, "already_run", &["function"]), ["main.(*state).returned"]);
+}
+
+#[test]
 fn a_hook_before_the_switch_repairs_nothing_with_a_changed_function() {
     let source = r#"package main
 «|import "example.org/own/hook"
