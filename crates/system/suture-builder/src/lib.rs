@@ -64,7 +64,7 @@ pub use go::identify::Identified;
 pub use go::modules::newest_go_release;
 pub use go::recipe::Recipe;
 pub use go::versions::ModuleChange;
-pub use module_fix::ModuleFix;
+pub use module_fix::{ModuleFix, Unmet};
 pub use package::{
     Fix, Installed, Jars, Listing, News, Offers, Origins, PackageOrder, Program, Release, System, Upgrade,
     Waiting, build_package, installed, is_newer, is_rebuild, news, package_series, prepare_package,

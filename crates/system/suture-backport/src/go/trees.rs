@@ -11,11 +11,12 @@ use suture_advisory::recipe::Releases;
 use super::code::{self, Items, Package};
 use super::source;
 use suture_builder::Recipe;
+use suture_builder::Unmet;
 use suture_builder::changes::Content;
 use suture_builder::changes::{Changes, Upstream, differing};
 use suture_builder::go::files::{built_from, go_files, has_go_files, is_go, is_test};
 use suture_builder::go::modules::{Linked, STANDARD, fetch, is_path, number, releases, spelt};
-use suture_builder::go::requirements::{GoMods, Unmet};
+use suture_builder::go::requirements::GoMods;
 use suture_builder::go::versions::ModuleChange;
 use suture_builder::{BuildError, GoError};
 

@@ -107,26 +107,6 @@ impl GoMods {
     }
 }
 
-/// What some releases ask for in their `go.mod`, and no patch can give: each reason with the wanted value, and the release.
-#[derive(Debug, Clone, Default)]
-pub struct Unmet(BTreeMap<(String, String), String>);
-
-impl Unmet {
-    /// Whether a patch can follow all of it.
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Refuses the change from an `earlier` release, unless that asks for the same.
-    pub fn check_since(&self, earlier: &Self) -> Result<(), GoError> {
-        let mut all = self.0.iter().chain(&earlier.0);
-        let changed = all.find(|(key, _)| self.0.contains_key(*key) != earlier.0.contains_key(*key));
-        changed.map_or(Ok(()), |((why, _), release)| {
-            Err(GoError::Requirement { release: release.clone(), why: why.clone() })
-        })
-    }
-}
-
 fn order(one: &str, other: &str) -> Option<Ordering> {
     let parse = |version: &str| semver::Version::parse(version.strip_prefix('v')?).ok();
     Some(parse(one)?.cmp_precedence(&parse(other)?))

@@ -9,9 +9,9 @@ use super::files::{built_from, go_files, has_go_files, is_go};
 use super::modules::{STANDARD, fetch, is_path};
 use super::port;
 use super::recipe::Recipe;
-use super::requirements::{GoMods, Unmet};
+use super::requirements::GoMods;
 use crate::error::{BuildError, GoError};
-use crate::module_fix::ModuleFix;
+use crate::module_fix::{ModuleFix, Unmet};
 use crate::patch;
 
 /// From this version of the language on, each round of a loop has its own variables.
