@@ -35,11 +35,15 @@ pub(crate) struct Wait {
     pub(crate) parts: Vec<Range<usize>>,
     /// The replaced functions whose other version it must not meet. An empty name stands for an unknown one.
     pub(crate) partners: BTreeSet<String>,
+    /// Those of them that matter only because they may get an object on its stack.
+    pub(crate) borrowers: BTreeSet<String>,
 }
 
 impl Wait {
     pub(super) fn merge(&mut self, other: &Self) {
+        let others = &(&self.partners - &self.borrowers) | &(&other.partners - &other.borrowers);
         self.partners.extend(other.partners.iter().cloned());
+        self.borrowers = &self.partners - &others;
         if self.parts.is_empty() || other.parts.is_empty() {
             self.parts.clear();
         } else {
@@ -74,14 +78,11 @@ pub(super) fn find(edits: &Edits<'_, '_>) -> Mixed {
                 Some((why, None)) => {
                     let callees = |id| analysis.targets(id).filter(|id| leading.contains(id));
                     let below = reach(callees(function), usize::MAX, callees);
-                    for id in replaced().map(|(other, _)| other.ids[side]).filter(|id| below.contains(id)) {
-                        found.wait(side, function, why.clone(), Some(analysis.name(id)));
-                    }
-                    found.awaited[side].entry(function).or_insert_with(|| Wait {
-                        why,
-                        partners: [String::new()].into(),
-                        ..Wait::default()
-                    });
+                    let all = replaced().map(|(other, _)| other.ids[side]).filter(|id| below.contains(id));
+                    let mut borrowers: BTreeSet<_> = all.map(|id| analysis.name(id).to_owned()).collect();
+                    borrowers.extend(borrowers.is_empty().then(String::new));
+                    let wait = Wait { why, parts: Vec::new(), partners: borrowers.clone(), borrowers };
+                    found.awaited[side].insert(function, wait);
                 }
                 None => {}
             }
@@ -148,6 +149,7 @@ impl Mixed {
     fn wait(&mut self, side: usize, function: Id, why: String, partner: Option<&str>) {
         let wait = self.awaited[side].entry(function).or_insert(Wait { why, ..Wait::default() });
         wait.parts.clear();
+        wait.borrowers.remove(partner.unwrap_or_default());
         wait.partners.insert(partner.unwrap_or_default().to_owned());
     }
 
@@ -183,7 +185,8 @@ impl Mixed {
                 if !parts.is_empty() {
                     has_caller = true;
                     let why = format!("calls {first} and then {second}, which change together");
-                    let wait = Wait { why, parts, partners: [first, second].map(str::to_owned).into() };
+                    let partners = [first, second].map(str::to_owned).into();
+                    let wait = Wait { why, parts, partners, ..Wait::default() };
                     self.awaited[side]
                         .entry(*function)
                         .and_modify(|known| known.merge(&wait))

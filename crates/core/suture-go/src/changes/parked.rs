@@ -49,7 +49,8 @@ pub(super) fn find(
     for (analysis, all) in edits.sides.iter().zip(awaited) {
         // A function may reach its partner through a value, which hides that it waits there.
         let is_lasting = |(id, wait): &(&Id, &Wait)| {
-            let mut partners = wait.partners.iter().filter_map(|name| analysis.program.find(name, false));
+            let partners = wait.partners.difference(&wait.borrowers);
+            let mut partners = partners.filter_map(|name| analysis.program.find(name, false));
             may_stay(analysis, **id, wait)
                 || wait.parts.is_empty()
                     && partners.any(|partner| may_stay(analysis, partner, &Wait::default()))

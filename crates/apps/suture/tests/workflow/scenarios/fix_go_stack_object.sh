@@ -2,7 +2,7 @@
 # Only the fixed function keeps an object that a connection has on its stack. That connection stays wholly in old code.
 . "$(dirname "$0")/../machine.sh"
 
-# Usage: release VERSION STATEMENT ANSWER
+# Usage: release VERSION STATEMENT ANSWER [STATEMENT_FAR_BELOW]
 release() {
   go_module example.org/answer "$1" << END
 package answer
@@ -16,6 +16,14 @@ func check(id *[4]int) string { $2; return "$3\n"[id[0]:] }
 
 //go:noinline
 func pass(id *[4]int) []byte { return []byte(check(id)) }
+
+$(for n in {1..9}; do printf '//go:noinline\nfunc down%s(id *[4]int) { down%s(id) }\n' "$n" $((n + 1)); done)
+
+//go:noinline
+func down10(id *[4]int) { ${4:-Keep(nil)}; if id[0] > 0 { syscall.Read(0, nil) } }
+
+//go:noinline
+func Greet() { var id [4]int; down1(&id) }
 
 //go:noinline
 func Session(client int) {
@@ -39,6 +47,7 @@ func main() {
 	syscall.Bind(listener, &syscall.SockaddrInet4{Port: 7001, Addr: [4]byte{127, 0, 0, 1}})
 	for syscall.Listen(listener, 16) == nil {
 		if client, _, err := syscall.Accept(listener); err == nil {
+			answer.Greet()
 			go answer.Session(client)
 		}
 	}
@@ -58,3 +67,9 @@ read -r -u 3 line
 
 exec 3>&-
 eventually exits 0 suture fix goserver --dry-run
+
+# A function that doesn't serve can be waited for, although one that may get its object reads input.
+release v1.0.2 'Keep(id)' new 'Keep(id)'
+advisory CVE-2099-0002 Go example.org/answer 0 1.0.2
+exits 0 suture fix goserver --yes --probation 1s --json
+states patched patched
