@@ -182,10 +182,10 @@ impl<'d> Flow<'d> for Analysis<'_, 'd> {
     }
 
     fn signature(&self, function: Id, is_result: bool) -> Vec<(Place, Shape)> {
-        let shape = |kind: &str| match kind {
+        let shape = |kind: &str| match kind.trim_end_matches(char::is_numeric) {
             "string" => Shape::Text,
             _ if kind.starts_with("[]") => Shape::Slice,
-            "" | "error" | "bool" | "int" | "int32" | "int64" | "uint32" | "uint64" => Shape::Status,
+            "" | "error" | "bool" | "int" | "uint" | "uintptr" | "float" | "time.Duration" => Shape::Status,
             _ => Shape::Other,
         };
         passing::typed(self.program, function, is_result)

@@ -118,7 +118,11 @@ pub(super) fn without_spent_closures(
     mut all: Vec<(Id, OldCode)>,
 ) -> Vec<(Id, OldCode)> {
     for (id, code) in all.iter_mut().filter(|(_, code)| code.closure_size > 0) {
-        if old.sites(*id).into_iter().all(|(user, at)| only_starts(&old.body(user), at)) {
+        let is_spent_in = |user| {
+            let body = old.body(user);
+            body.steps_with(*id).next().is_some() && body.steps_with(*id).all(|at| only_starts(&body, at))
+        };
+        if old.using(*id).next().is_some() && old.using(*id).all(is_spent_in) {
             code.closure_size = 0;
         }
     }

@@ -89,6 +89,18 @@ fn the_caller_of_a_decoder_decides_whether_the_values_of_its_loop_last() {
     }
 }
 
+#[test]
+fn a_loop_that_returns_only_a_number_is_no_decoder() {
+    for kind in ["uint8", "float64"] {
+        let source = SESSIONS.replace("WAIT", "<-asked").replace("POST", "asked <- true");
+        let source = source
+            .replace("session() {", &format!("session() {kind} {{"))
+            .replace("; return }", "; return 0 }");
+        let (_, built) = changed(INSTALLED, &source, "");
+        assert_eq!(listed(&built, "already_run", &["function"]), ["main.rights"], "{built:?}");
+    }
+}
+
 /// The fix changes what both closures capture. Each line starts them, and waits for their end.
 const STARTS: &str = r#"package main
 import ("bufio"; "os")
