@@ -45,11 +45,13 @@ fn rehearse(here: &Path, exit: i32, more: &str) -> Value {
     patch::json(here, exit, &REHEARSE)
 }
 
-/// The last example of the guide in a language.
+/// The last example in a language, in the guide or in the README that it links for Go's tests.
 fn example(language: &str) -> &'static str {
-    let guide = include_str!("../../../../../docs/guides/rehearse.md");
-    let before_snapshots = guide.split("## Snapshots").next().unwrap();
-    before_snapshots.rsplit("```").find_map(|block| block.strip_prefix(language)).unwrap()
+    let pages = concat!(
+        include_str!("../../../../../docs/guides/rehearse.md"),
+        include_str!("../../../suture-rehearsal/README.md"),
+    );
+    pages.rsplit("```").find_map(|block| block.strip_prefix(language)).unwrap()
 }
 
 fn add_rule(here: &Path, rule: &str) {
