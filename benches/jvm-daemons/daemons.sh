@@ -78,14 +78,14 @@ spring_release() {
   start=("$java" -Xmx512m -XX:-UsePerfData -jar "$jar" "--server.address=$address" "--server.port=$port")
 }
 
-# Compiles the probes whose libraries the daemon has, and adds the agent that runs them to $start.
+# Compiles the probes whose libraries the daemon has, with its own JDK, and adds the agent that runs them to $start.
 # Of the recipes' probes, only those are used that upstream's fixed release passes too.
 add_probes() {
   local recipes=$jvm_daemons/../../recipes/maven
-  java -XX:TieredStopAtLevel=1 "$jvm_daemons/CompileProbes.java" "$(printf '%s:' "$libraries"/*.jar)" "$recipes:$jvm_daemons/probes" \
+  "${start[0]}" -XX:TieredStopAtLevel=1 "$jvm_daemons/CompileProbes.java" "$(printf '%s:' "$libraries"/*.jar)" "$recipes:$jvm_daemons/probes" \
     "$recipes"/probes/{CVE-2024-{12801,13009,6763},CVE-2025-{58057,58457},CVE-2026-{18401,2332,24308,44249,45416,54513,54514,59888,59901},GHSA-{5jmj-h7xm-6q6v,j3rv-43j4-c7qm}}.java \
     "$jvm_daemons"/probes/CVE-*.java 2> checks.log
-  javac -d agent "$jvm_daemons/ProbeAgent.java"
+  "${start[0]}c" -d agent "$jvm_daemons/ProbeAgent.java"
   jar --create --file agent.jar --manifest <(echo 'Premain-Class: ProbeAgent') -C agent .
   start=("${start[0]}" "-javaagent:$PWD/agent.jar=$((port + 2))" "${start[@]:1}")
 }
