@@ -5,6 +5,7 @@ mod distributions;
 mod header;
 mod link;
 mod location;
+pub mod notes;
 mod order;
 mod osv;
 pub mod tracker;

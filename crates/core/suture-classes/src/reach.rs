@@ -123,6 +123,12 @@ impl Methods {
         all.filter(|class| is_wanted(&class[names::package(class).len()..])).collect()
     }
 
+    /// The methods of these top-level classes, and of those within them.
+    pub fn in_classes(&self, classes: &BTreeSet<&str>) -> Ids {
+        let ids = self.all.iter().map(|own| &own.0);
+        ids.filter(|[.., class]| classes.contains(names::outermost(class))).cloned().collect()
+    }
+
     /// Whether a constant of a source file has another value in a later jar. Its users have the old one without loading it.
     pub fn has_other_constant(&self, file: &str, later: &Self) -> bool {
         self.classes.values().filter(|class| class.file == file).any(|class| {

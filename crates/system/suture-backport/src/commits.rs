@@ -1,16 +1,19 @@
 //! Fetches the commits of a fix, and finds their files in a component.
 
+mod described;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use roxmltree::{Document, Node};
-use suture_advisory::incoming::{FixLink, Review, mentions, words};
+use suture_advisory::incoming::{FixLink, Review, mentions};
 use suture_advisory::recipe::{Commit, is_inner_path};
 
 use suture_classes::is_stamp_or_document;
 use suture_classes::jar::Jar;
 
+pub(crate) use self::described::Described;
 use super::git::{Git, History};
 use suture_builder::changes::{Changes, Content, TestFile, java_tests};
 use suture_builder::{PortError, is_among_tests};
@@ -65,6 +68,8 @@ pub(crate) struct Repositories {
     histories: BTreeMap<(String, String), History>,
     released: BTreeMap<String, BTreeSet<String>>,
     commits: BTreeMap<String, Fetched>,
+    /// By a repository and two releases.
+    described: BTreeMap<[String; 3], Rc<[Described]>>,
     /// The commits of a project share most of their files, which are then downloaded once.
     stores: BTreeMap<String, Git>,
     /// Whether commits come with all files of their tests, if those are within the limits.
@@ -188,28 +193,6 @@ impl Repositories {
         let found = history.iter().filter(|(_, message)| ids.iter().any(|id| mentions(message, id)));
         let commits = found.flat_map(|(hash, _)| format!("{repository}/commit/{hash}").try_into());
         Ok((!history.is_empty()).then(|| commits.collect()))
-    }
-
-    /// The commits between two releases that have the `wanted` words, and whether that is hardly a coincidence.
-    pub(super) fn describing(
-        &mut self,
-        repository: &str,
-        (wanted, classes): (&BTreeSet<String>, &BTreeSet<&str>),
-        releases: [&str; 2],
-    ) -> (Vec<Commit>, bool) {
-        let [earlier, mut all] =
-            releases.map(|own| self.history(repository, &repository, own).cloned().unwrap_or_default());
-        // Without the earlier tag, the start of the release is unknown.
-        all.retain(|(hash, _)| !earlier.is_empty() && earlier.iter().all(|(other, _)| other != hash));
-        let messages: Vec<_> = all.iter().map(|(_, message)| &**message).collect();
-        let (found, is_sure) = words::matching(wanted, classes, &messages);
-        (
-            found
-                .into_iter()
-                .flat_map(|at| format!("{repository}/commit/{}", all[at].0).try_into())
-                .collect(),
-            is_sure,
-        )
     }
 
     fn history(&mut self, repository: &str, link: &dyn ToString, fixed: &str) -> Result<&History, PortError> {

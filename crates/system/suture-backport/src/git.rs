@@ -2,9 +2,9 @@
 //!
 //! An advisory can link to any host. That host gets only HTTPS requests, and only the logins that are meant for it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -151,6 +151,26 @@ impl Git {
         missing.chunks(FILES_PER_REQUEST).try_for_each(|blobs| {
             self.run(&[&setting[..], &FETCH_WITHOUT_FILES, &["--", repository], blobs].concat()).map(drop)
         })
+    }
+
+    /// The files that each of the last commits of a history changes, by its hash.
+    pub(super) fn changed_files(
+        &self,
+        repository: &str,
+        commits: &History,
+    ) -> Result<BTreeMap<String, Vec<PathBuf>>, String> {
+        let hashes: Vec<_> = commits.iter().map(|(hash, _)| &**hash).collect();
+        let (depth, last) =
+            (format!("--depth={}", hashes.len() + 1), hashes.last().copied().unwrap_or_default());
+        self.run(&[&FETCH_WITHOUT_FILES[..], &[&depth, "--", repository, last]].concat())?;
+        let log =
+            ["log", "--no-walk", "--no-renames", "--no-show-signature", "--name-only", "--format=%x00%H"];
+        let listed = self.text(&[&log[..], &hashes].concat())?;
+        let entry = |text: &str| {
+            let mut lines = text.lines().filter(|line| !line.is_empty());
+            Some((lines.next()?.to_owned(), lines.map(PathBuf::from).collect()))
+        };
+        Ok(listed.split('\0').filter_map(entry).collect())
     }
 
     /// The hashes of the ancestors of all tags that have a version in their name.

@@ -3,13 +3,14 @@
 mod classes;
 mod finder;
 mod reference;
+mod unlinked;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Instant;
 
-use suture_advisory::incoming::FixLocation;
+use suture_advisory::incoming::{FixLocation, mentions};
 use suture_advisory::recipe::Take;
 use suture_builder::changes::{Changes, TestFile};
 use suture_builder::maven::Coordinates;
@@ -68,7 +69,10 @@ impl JarFixes {
         let mut rebuilder = Rebuilder::new(coordinates, running)?;
         rebuilder.beside = Some(beside);
         let mut locations = locations.to_vec();
-        for FixLocation { version, release, .. } in &mut locations {
+        let project = rebuilder.sources.running.to_string().to_lowercase();
+        for FixLocation { version, release, words, .. } in &mut locations {
+            // Some projects have a class with their own name, which each of their advisories has too.
+            words.retain(|word| !mentions(&project, &word.to_lowercase()));
             for name in release.iter_mut().chain([version]) {
                 *name = rebuilder.sources.published_name(name)?;
             }
@@ -128,8 +132,13 @@ impl JarFixes {
         self.rebuilder.path()
     }
 
-    /// The outcomes of all tests of a suite that have run on this jar.
-    fn run_suite(&mut self, tests: &[&Test], jar: &[u8], deadline: Instant) -> Result<Outcomes, BuildError> {
+    /// The outcomes of all tests of a suite that have run on this jar. That of a release comes with its `published` libraries.
+    fn run_suite(
+        &mut self,
+        tests: &[&Test],
+        (jar, published): (&[u8], Option<&Path>),
+        deadline: Instant,
+    ) -> Result<Outcomes, BuildError> {
         let mut names: Vec<_> = tests.iter().map(|test| test.name.as_str()).collect();
         // Many sources give one jar.
         let open = Jar::open(jar, jar.len() as u64).ok();
@@ -142,7 +151,12 @@ impl JarFixes {
             let added = &reference.zip(open.as_ref()).map_or_default(|(own, jar)| own.lacked_by(jar));
             let (file, release) = &self.suites[tests[0].suite];
             let release = &tolerated(self.sources(owner).jar(Some(release)))?.unwrap_or_default();
-            known.extend(self.rebuilder.test(jar, &Suite { file, added, release }, &names, deadline)?);
+            known.extend(self.rebuilder.test(
+                jar,
+                &Suite { file, added, release, published },
+                &names,
+                deadline,
+            )?);
         }
         self.outcomes.insert(key, known.clone());
         Ok(known)
@@ -303,20 +317,24 @@ impl Ports for JarFixes {
         source: &Source,
         deadline: Instant,
     ) -> Result<Results, BuildError> {
-        let jar = match source {
+        let of_release = |sources: &Sources, version: Option<&str>| {
+            let published = version.map(|own| sources.among_libraries(own)).transpose()?;
+            sources.jar(version).map(|jar| (jar, published))
+        };
+        let (jar, published) = match source {
             Source::Trial(trial) => {
-                merged(&mut self.merges, &self.candidates, trial).and_then(|all| self.jar(&all))?
+                (merged(&mut self.merges, &self.candidates, trial).and_then(|all| self.jar(&all))?, None)
             }
-            Source::Release(fix) => self.sources(*fix).jar(Some(&self.locations[*fix].version))?,
+            Source::Release(fix) => of_release(self.sources(*fix), Some(&self.locations[*fix].version))?,
             // The tests come with the commits of the fix, so the release before those stands for all other changes.
             Source::TrialWithout(_, fix) | Source::ReleaseWithout(fix) => {
                 let reference = self.fixes[*fix].reference.as_ref().ok();
-                self.sources(*fix).jar(reference.and_then(|reference| reference.before.as_deref()))?
+                of_release(self.sources(*fix), reference.and_then(|reference| reference.before.as_deref()))?
             }
         };
         let mut results = Results::new();
         for suite in tests.chunk_by(|one, other| one.suite == other.suite) {
-            let outcomes = match self.run_suite(suite, &jar, deadline) {
+            let outcomes = match self.run_suite(suite, (&jar, published.as_deref()), deadline) {
                 Err(error @ BuildError::Interrupted { .. }) => return Err(error),
                 outcomes => outcomes.map_err(|error| error.to_string()),
             };

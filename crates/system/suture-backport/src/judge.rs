@@ -356,10 +356,11 @@ impl Check<'_> {
         let (without, running) = (Source::TrialWithout(self.trial.clone(), fix), Source::Trial(Set::new()));
         let passed = self.having(&Passed, tests.clone(), &ported)?;
         // A shipped recipe has its evidence, and each fix would take another build.
-        let wanted = if self.ports.locations()[fix].is_probed { Vec::new() } else { passed.clone() };
-        let failed = self.having(&Failed, wanted, &without)?;
+        let mut wanted = if self.ports.locations()[fix].is_probed { Vec::new() } else { passed.clone() };
         // Taking out a part of a change may break what the running version does right.
-        let idle = if doubt.is_some() { self.having(&Passed, failed, &running)? } else { Vec::new() };
+        let idle = if doubt.is_some() { self.having(&Passed, wanted.clone(), &running)? } else { Vec::new() };
+        wanted.retain(|test| !idle.contains(test));
+        self.outcomes(&wanted, &without)?;
         let result = |test: &Test| {
             let before = self
                 .known(test, if passed.contains(test) && !idle.contains(test) { &without } else { &running });

@@ -1,5 +1,6 @@
 //! Carries out a recipe, or the commits of an advisory, on the source of the running version.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use suture_advisory::incoming::FixLink;
@@ -41,6 +42,13 @@ pub(crate) struct Port<'a> {
     merge: Merge,
     /// Whether a commit of the fixed release counts although later ones have reworked its code. The release's form of it is then taken.
     pub(crate) takes_reworked: bool,
+    /// If there are any, only the files of a commit in these Java packages count.
+    pub(crate) packages: BTreeSet<PathBuf>,
+}
+
+/// Whether a file of a repository is in one of these Java packages. None stand for all.
+pub(crate) fn is_among(packages: &BTreeSet<PathBuf>, file: &Path) -> bool {
+    packages.is_empty() || packages.iter().any(|own| file.parent().is_some_and(|all| all.ends_with(own)))
 }
 
 impl<'a> Port<'a> {
@@ -57,6 +65,7 @@ impl<'a> Port<'a> {
             repository: None,
             merge,
             takes_reworked: false,
+            packages: BTreeSet::new(),
         })
     }
 
@@ -118,7 +127,8 @@ impl<'a> Port<'a> {
         let origin = "the commit that its advisory links to".to_owned();
         let mut outcome = Err(PortError::Unreleased { origin, version: fixed.to_owned() }.into());
         for commit in inside.iter().chain(&outside) {
-            let fetched = git.fetch(commit)?;
+            let mut fetched = git.fetch(commit)?;
+            fetched.changes.retain(|file, _| is_among(&self.packages, file));
             let mut tests = fetched.tests(&[&self.running]);
             if !inside.contains(commit) {
                 (self.merge, self.takes_reworked) = (PLAIN, false);

@@ -70,6 +70,7 @@ scenarios! {
     fix_jar_one_by_one
     fix_jar_siblings
     fix_jar_unaided
+    fix_jar_unlinked
     fix_jar_dependency
     fix_library_version
     fix_moved_archive

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 pub(super) const WORDS_MAX: usize = 100;
 /// So that "escape" matches "escaping".
 const STEM_LEN: usize = 5;
-/// A word in more messages than this tells nothing about one of them.
-const MESSAGES_MAX: usize = 3;
+/// A word in more commits than this tells nothing about one of them.
+const COMMITS_MAX: usize = 5;
+/// A longer message lists many changes, and so has many words by chance.
+const MESSAGE_CHARS_MAX: usize = 1000;
 /// So many words are no coincidence.
 const SURE_COUNT: usize = 3;
 /// The stems of words that titles have whatever their subject.
@@ -28,30 +30,64 @@ pub fn is_class_name(word: &str) -> bool {
         && word.chars().skip(1).any(char::is_uppercase)
 }
 
-/// The indices of the messages that match best, and whether that is hardly a coincidence.
-///
-/// All that name one of the `classes` match. Otherwise only the one with the most rare words does.
-pub fn matching(
-    wanted: &BTreeSet<String>,
-    classes: &BTreeSet<&str>,
-    messages: &[&str],
-) -> (Vec<usize>, bool) {
-    let indices = || 0..messages.len();
-    let named: Vec<_> =
-        indices().filter(|at| words(messages[*at]).any(|word| classes.contains(word))).collect();
-    if (1..=MESSAGES_MAX).contains(&named.len()) {
-        return (named, true);
+/// One commit of a release.
+#[derive(Default)]
+pub struct Change {
+    /// Its message.
+    pub message: String,
+    /// Its entries in the release notes.
+    pub notes: String,
+    /// The names of the Java files that it changes, without their directories and endings.
+    pub classes: BTreeSet<String>,
+    /// Whether it changes the code of the vulnerable jar.
+    pub is_in_jar: bool,
+}
+
+impl Change {
+    /// Whether it speaks of a class, or changes that or its test.
+    fn concerns(&self, name: &str) -> bool {
+        let is_file = |own: &String| {
+            [Some(&**own), own.strip_suffix("Test"), own.strip_prefix("Test")].contains(&Some(name))
+        };
+        [&self.message, &self.notes].iter().any(|text| words(text).any(|word| word == name))
+            || self.classes.iter().any(is_file)
     }
-    let stem = |word: &str| word.chars().take(STEM_LEN).collect::<String>().to_lowercase();
-    let stems: Vec<BTreeSet<_>> = messages.iter().map(|message| words(message).map(stem).collect()).collect();
-    let mut rare: BTreeSet<_> = wanted.iter().map(|word| stem(word)).collect();
+
+    fn stems(&self) -> BTreeSet<String> {
+        let message = format!("{:.MESSAGE_CHARS_MAX$}", self.message);
+        let is_plain = self.message.chars().count() <= MESSAGE_CHARS_MAX;
+        let more = self.classes.iter().filter(|_| is_plain).chain([&self.notes]).filter(|_| self.is_in_jar);
+        more.chain([&message]).flat_map(|text| words(text)).flat_map(stems).collect()
+    }
+}
+
+/// Those of a word, or of each part of one like `maxNumberLength`.
+fn stems(word: &str) -> impl Iterator<Item = String> {
+    let parts =
+        word.as_bytes().chunk_by(|one, next| !(one.is_ascii_lowercase() && next.is_ascii_uppercase()));
+    parts.filter_map(|part| Some(str::from_utf8(part.get(..STEM_LEN)?).ok()?.to_lowercase()))
+}
+
+/// The indices of the jar's changes that match best, and whether that is hardly a coincidence.
+///
+/// All that concern one of the `names` match. Otherwise only those with the most rare words do.
+pub fn matching(wanted: &BTreeSet<String>, names: &BTreeSet<&str>, changes: &[Change]) -> (Vec<usize>, bool) {
+    let indices = || (0..changes.len()).filter(|at| changes[*at].is_in_jar);
+    let direct: Vec<_> =
+        indices().filter(|at| names.iter().any(|name| changes[*at].concerns(name))).collect();
+    if (1..=COMMITS_MAX).contains(&direct.len()) {
+        return (direct, true);
+    }
+    let known: Vec<_> = changes.iter().map(Change::stems).collect();
+    let mut rare: BTreeSet<_> = wanted.iter().flat_map(|word| stems(word)).collect();
     rare.retain(|own| {
-        !USUAL.contains(&&**own) && stems.iter().filter(|all| all.contains(own)).count() <= MESSAGES_MAX
+        !USUAL.contains(&&**own) && known.iter().filter(|all| all.contains(own)).count() <= COMMITS_MAX
     });
-    let count = |at: usize| stems[at].intersection(&rare).count();
+    let count = |at: usize| known[at].intersection(&rare).count();
     let most = indices().map(count).max().unwrap_or_default();
     let best: Vec<_> = indices().filter(|at| most > 0 && count(*at) == most).collect();
-    if best.len() == 1 { (best, most >= SURE_COUNT) } else { (Vec::new(), false) }
+    let is_close = most >= SURE_COUNT && 2 * most >= rare.len();
+    if is_close || best.len() == 1 { (best, is_close) } else { (Vec::new(), false) }
 }
 
 #[cfg(test)]
@@ -59,23 +95,40 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_class_or_several_rare_words_make_a_match_sure() {
-        let messages = [
-            "Escape the quotes in log lines",
-            "Limit GateKeeper's queue",
-            "Quote paths",
-            "Allow a security review",
+    fn only_a_class_or_most_of_the_rare_words_make_a_match_close() {
+        let change = |message: &str, class: &str| Change {
+            message: message.to_owned(),
+            classes: [class.to_owned()].into(),
+            is_in_jar: !class.is_empty(),
+            ..Change::default()
+        };
+        let changes = [
+            change("Escape the quotes in log lines", "Log"),
+            change("Limit GateKeeper's queue", "Queue"),
+            change("Quote paths", "Paths"),
+            change("Allow a security review", "Review"),
+            change("Merge commit from fork", "ZipReaderTest"),
+            change("Enforce `maxNumberLength`", "AsyncParser"),
+            change("Document LogWriter", ""),
+            Change { notes: "#7: Check the CookieJar".to_owned(), ..change("Fix #7", "Web") },
+            change(&format!("{}\nsigned tokens expire", "Many fixes. ".repeat(90)), "SignedTokensExpire"),
         ];
         for (title, expected) in [
             ("Improper escaping of quotes in lines", (vec![0], true)),
             ("Improper escaping", (vec![0], false)),
+            ("Escaping quotes in lines gives remote users higher rights", (vec![0], false)),
             ("GateKeeper has a security vulnerability", (vec![1], true)),
+            ("ZipReader loops", (vec![4], true)),
+            ("The async parser takes numbers of any length", (vec![5], true)),
+            ("LogWriter leaks", (vec![], false)),
+            ("CookieJar leaks", (vec![7], true)),
+            ("Signed tokens never expire", (vec![], false)),
             ("A security vulnerability allows quotes", (vec![], false)),
             ("", (vec![], false)),
         ] {
-            let classes = words(title).filter(|word| is_class_name(word)).collect();
+            let names = words(title).filter(|word| is_class_name(word)).collect();
             assert_eq!(
-                matching(&words(title).map(str::to_owned).collect(), &classes, &messages),
+                matching(&words(title).map(str::to_owned).collect(), &names, &changes),
                 expected,
                 "{title}"
             );

@@ -30,13 +30,22 @@ pub(super) fn of_fix(
         .unwrap_or_default()
 }
 
-/// The classes of the running version that an advisory names. An exception is only the symptom.
+/// An exception is only the symptom.
+fn is_subject(word: &str) -> bool {
+    is_class_name(word) && !["Exception", "Error"].iter().any(|end| word.ends_with(end))
+}
+
+/// The classes of the running version that an advisory names.
 pub(super) fn named<'r>(words: &BTreeSet<String>, reference: &'r Reference) -> BTreeSet<&'r str> {
-    reference.running.classes_called(&|name| {
-        words.contains(name)
-            && is_class_name(name)
-            && !["Exception", "Error"].iter().any(|end| name.ends_with(end))
-    })
+    reference.running.classes_called(&|name| words.contains(name) && is_subject(name))
+}
+
+/// The other classes that it names, such as those of the JDK. Many of them are an example rather than its subject.
+pub(super) fn foreign<'w>(words: &'w BTreeSet<String>, reference: &Reference) -> Vec<&'w str> {
+    const NAMES_MAX: usize = 3;
+    let all: Vec<_> = words.iter().map(String::as_str).filter(|word| is_subject(word)).collect();
+    let is_foreign = |word: &&str| reference.running.classes_called(&|name| name == *word).is_empty();
+    if all.len() > NAMES_MAX { Vec::new() } else { all.into_iter().filter(is_foreign).collect() }
 }
 
 /// If the releases change a class that the advisory names, only their changes in the packages of the `named` ones count.

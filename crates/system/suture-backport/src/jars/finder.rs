@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use suture_advisory::incoming::{FixLink, FixLocation};
 use suture_advisory::recipe::{Releases, Take};
@@ -15,9 +15,10 @@ use suture_classes::jar::Jar;
 
 use super::classes;
 use super::reference::{Published, Reference};
+use super::unlinked::{self, Match};
 use crate::commits::Repositories;
 use crate::judge::{Role, Test};
-use crate::port::{Backport, Port, take_of};
+use crate::port::{Backport, Port, is_among, take_of};
 use crate::text::Merges;
 
 /// A larger port is nearly a whole release, which is tried without a compiler.
@@ -147,8 +148,10 @@ impl Finder {
                 *port = reference.with_new_names(take(port));
             }
         }
-        let errors = results.iter().filter_map(|result| result.as_ref().err());
+        // The obstacle of the fix itself comes before that of its release.
+        let errors = results.iter().rev().filter_map(|result| result.as_ref().err());
         fix.missing = errors.chain(fix.reference.as_ref().err()).cloned().collect();
+        fix.missing.dedup_by(|one, other| one.why == other.why);
         Ok((fix, results.into_iter().flatten().filter(|changes| !changes.is_empty()).collect()))
     }
 
@@ -197,45 +200,74 @@ impl Finder {
             Err(error) if links.is_empty() => return Ok(Some(Err(error.into()))),
             naming => naming.ok().flatten().flatten().unwrap_or_default(),
         };
-        links.extend(naming.iter().cloned().map(FixLink::Commit));
-        fix.known = self.git.changes(&links, release).unwrap_or_default();
-        if let (Some(repository), Ok(reference @ Reference { before: Some(before), .. }), []) =
-            (&repository, &fix.reference, &naming[..])
+        let is_named = !naming.is_empty();
+        links.extend(naming.into_iter().map(FixLink::Commit));
+        let mut guessed = Vec::new();
+        if let (Some(repository), Ok(reference @ Reference { before: Some(before), .. }), false) =
+            (&repository, &fix.reference, is_named)
         {
-            let named = classes::named(&location.words, reference);
-            let named = named.iter().filter_map(|class| class.rsplit('/').next()).collect();
-            let (found, is_sure) =
-                self.git.describing(repository, (&location.words, &named), [before, release]);
+            let newest = tolerated(sources.newest(release))?.unwrap_or_else(|_| release.to_owned());
+            let all = match self.git.described(repository, [before, release, &newest]) {
+                Err(error) if links.is_empty() => return Ok(Some(Err(error.into()))),
+                all => all.unwrap_or_default(),
+            };
+            let (found, kind) = unlinked::find(&all, location, reference);
             fix.draft = found.first().map(|own| Take {
                 releases: None,
                 commit: Some(own.clone()),
                 files: Vec::new(),
             });
-            links.extend(found.into_iter().filter(|_| is_sure).map(FixLink::Commit));
+            match kind {
+                Match::Id => links.extend(found.into_iter().map(FixLink::Commit)),
+                Match::Close => guessed.extend(found.into_iter().map(FixLink::Commit)),
+                Match::Loose => {}
+            }
         }
+        fix.known = self.git.changes(&links, release).unwrap_or_default();
+        links.extend(guessed.iter().cloned());
         if links.is_empty() {
             return Ok(None);
         }
         fix.touched = self.git.changes(&links, release).unwrap_or_default();
         let mut port = Port::merging(sources, merge_or_take)?;
         port.takes_reworked = true;
+        if let Ok(reference) = &mut fix.reference {
+            let named: Vec<_> =
+                classes::named(&location.words, reference).into_iter().map(str::to_owned).collect();
+            port.packages = packages_in_batch(&fix.touched, &named);
+            // Words may lead to another fix than the right one, whose test would then confirm it.
+            if !(guessed.is_empty() && port.packages.is_empty()) {
+                let foreign = classes::foreign(&location.words, reference);
+                reference.require(&named.iter().map(String::as_str).collect(), &foreign);
+            }
+        }
+        fix.touched.retain(|file, _| is_among(&port.packages, file));
         Ok(Some(port.of_commits(&links, release, &mut self.git)))
     }
+}
+
+/// The directory of the module that has a file of a repository.
+fn module(file: &Path) -> Option<&str> {
+    file.ancestors().filter(|own| own.ends_with("src")).last()?.parent()?.file_name()?.to_str()
+}
+
+/// Some projects publish all fixes of a release as one commit. The packages of the `named` classes then stand for one fix.
+fn packages_in_batch(changes: &Changes, named: &[String]) -> BTreeSet<PathBuf> {
+    const MODULES_MAX: usize = 4;
+    let modules: BTreeSet<_> = changes.keys().filter_map(|file| module(file)).collect();
+    let packages = named.iter().filter_map(|class| Some(Path::new(class).parent()?.to_owned()));
+    let is_changed = |package: &PathBuf| changes.keys().any(|file| is_among(&[package.clone()].into(), file));
+    packages.filter(|package| modules.len() > MODULES_MAX && is_changed(package)).collect()
 }
 
 /// The other artifacts that the commits of a fix change. Most are named after their directories, as `netty-codec` is after `codec`.
 fn siblings(Fix { touched, reference, .. }: &Fix, artifact: &str) -> BTreeSet<String> {
     let mut modules = [BTreeSet::new(), BTreeSet::new()];
     for (reference, (file, [old, _])) in reference.iter().cycle().zip(touched) {
-        let module = file
-            .ancestors()
-            .filter(|own| own.ends_with("src"))
-            .last()
-            .and_then(|src| src.parent()?.file_name()?.to_str());
         if let Some(inner) = old.as_ref().and_then(|old| classes::inner_path(file, old)) {
             let is_own =
                 [&reference.running, &reference.fixed].iter().any(|jar| !jar.classes_of(&inner).is_empty());
-            modules[usize::from(is_own)].extend(module);
+            modules[usize::from(is_own)].extend(module(file));
         }
     }
     let [others, own] = modules;

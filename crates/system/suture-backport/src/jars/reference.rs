@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use suture_advisory::incoming::{FixLocation, mentions};
 use suture_classes::jar::Jar;
-use suture_classes::reach::{Ids, Methods, Outlines};
+use suture_classes::reach::{Id, Ids, Methods, Outlines};
 
 use crate::judge::Doubt;
 use crate::text::statements::with_imports;
@@ -48,6 +48,8 @@ pub(super) struct Reference {
     pub(super) fixed: Rc<Methods>,
     /// The methods that the fixing release changes.
     changed: Ids,
+    /// Those of them that a port must have, whatever its test shows.
+    required: Ids,
 }
 
 impl Reference {
@@ -67,7 +69,31 @@ impl Reference {
             running,
             fixed,
             changed,
+            required: Ids::new(),
         })
+    }
+
+    /// The source files in which the fixing release changes methods.
+    pub(super) fn changed_files(&self) -> BTreeSet<&str> {
+        let all = self.changed.iter().map(|id| self.fixed.file(id));
+        all.filter(|file| suture_advisory::recipe::is_inner_path(file)).collect()
+    }
+
+    /// Those of them that have a name.
+    pub(super) fn files_with(&self, name: &str) -> BTreeSet<&str> {
+        let has = |file: &&str| {
+            read(&self.trees[1], file.as_ref())
+                .is_some_and(|text| mentions(&String::from_utf8_lossy(&text), name))
+        };
+        self.changed_files().into_iter().filter(has).collect()
+    }
+
+    /// Requires the release's changes in all that the jar's `classes` reach, and in the files that have a `foreign` name.
+    pub(super) fn require(&mut self, classes: &BTreeSet<&str>, foreign: &[&str]) {
+        let files: BTreeSet<_> = foreign.iter().flat_map(|name| self.files_with(name)).collect();
+        let reached = self.fixed.callees(self.fixed.in_classes(classes), &|_| true);
+        let is_required = |id: &&Id| reached.contains(*id) || files.contains(self.fixed.file(id));
+        self.required = self.changed.iter().filter(is_required).cloned().collect();
     }
 
     /// A port in which its files, and those that their changed methods need, are as the fixed release has them.
@@ -84,8 +110,12 @@ impl Reference {
     /// The files of a port, and those in which the release changes the code around their changed methods.
     pub(super) fn neighbours(&self, port: &Changes) -> BTreeSet<PathBuf> {
         let own = self.changed.iter().filter(|id| port.contains_key(Path::new(self.fixed.file(id))));
-        let near = &self.fixed.around(&own.cloned().collect()) & &self.changed;
+        let near = &self.around(&own.cloned().collect()) & &self.changed;
         near.iter().map(|id| self.fixed.file(id).into()).chain(port.keys().cloned()).collect()
+    }
+
+    fn around(&self, own: &Ids) -> Ids {
+        &self.fixed.around(own) | &self.required
     }
 
     /// The source files that upstream has added since the running version.
@@ -157,7 +187,7 @@ impl Reference {
         }
         // A test can't stand in for a change that the release makes around the commits' own methods.
         let own = picked.map_or_default(|picked| &self.edited(picked) & &self.changed);
-        let missed = &self.fixed.around(&own) & &(&untouched & &lacking);
+        let missed = &self.around(&own) & &(&untouched & &lacking);
         let is_testable = !own.is_empty() && missed.is_empty();
         // A reason names only the first few, so those nearest to the fix come first.
         let of_release = &(&lacking & &self.changed) - &missed;

@@ -164,7 +164,7 @@ impl Compiler {
         }
         write(&work.join("list"), list.join("\n").as_bytes()).map_err(failed())?;
         let class_path =
-            copy_libraries(jar, &work).and_then(|path| sandbox::files::hand_over(&work).map(|()| path));
+            copy_libraries(jar, None, &work).and_then(|path| sandbox::files::hand_over(&work).map(|()| path));
         let mut sandbox = self.sandbox();
         sandbox.mount("/tmp/work", Mount::Writable(work.clone()));
         sandbox.set("CLASSPATH", class_path.map_err(failed())?);
@@ -212,11 +212,13 @@ fn with_exports(language: &str, log: &str) -> Option<String> {
     (is_possible && !new.is_empty()).then(|| language.to_owned() + &String::from_iter(new))
 }
 
-/// Returns the class path, in which the jar itself comes first.
-pub(super) fn copy_libraries(jar: &Path, work: &Path) -> std::io::Result<String> {
-    let directory = suture_os::files::directory_of(jar);
-    let others = files(directory).into_iter().map(|file| directory.join(file));
-    let others = others.filter(|file| file != jar && file.extension().is_some_and(|end| end == "jar"));
+/// Returns the class path: the jar itself, then those beside its `published` form, and then those beside it.
+pub(super) fn copy_libraries(jar: &Path, published: Option<&Path>, work: &Path) -> std::io::Result<String> {
+    let others = published.into_iter().chain([jar]).flat_map(|own| {
+        let directory = suture_os::files::directory_of(own);
+        let all = files(directory).into_iter().map(|file| directory.join(file));
+        all.filter(move |file| file != own && file.extension().is_some_and(|end| end == "jar"))
+    });
     let copy = |(at, file)| fs::copy(file, work.join(format!("{at}.jar"))).map(|_| format!("../{at}.jar"));
     Ok([jar.to_owned()]
         .into_iter()

@@ -102,6 +102,8 @@ pub struct Suite<'a> {
     pub added: &'a Changes,
     /// The jar of the release that has these tests. They are compiled against it if the tested jar doesn't suffice.
     pub release: &'a [u8],
+    /// If the tested jar is a release, where that lies beside the jars that it requires.
+    pub published: Option<&'a Path>,
 }
 
 /// Runs tests of one file. `jar` lies beside the libraries of the tests.
@@ -191,7 +193,7 @@ fn link_error(output: &str) -> Option<&str> {
 
 /// Fills `work`. Returns the directory of the tests as the sandbox sees it, and the class path of the jars.
 fn lay_out(
-    &Suite { file, added, release }: &Suite<'_>,
+    &Suite { file, added, release, published }: &Suite<'_>,
     jar: &Path,
     work: &Path,
 ) -> io::Result<(PathBuf, String)> {
@@ -211,7 +213,7 @@ fn lay_out(
     }
     write(&work.join(RELEASE), release)?;
     write(&source.join(&file.path), file.sides[1].as_deref().unwrap_or_default())?;
-    Ok((Path::new(SOURCE).join(root), copy_libraries(jar, work)?))
+    Ok((Path::new(SOURCE).join(root), copy_libraries(jar, published, work)?))
 }
 
 #[cfg(test)]

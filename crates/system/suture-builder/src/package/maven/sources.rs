@@ -141,7 +141,7 @@ impl Sources {
     }
 
     /// The path of a release's jar, beside those that it requires.
-    fn among_libraries(&self, version: &str) -> Result<PathBuf, BuildError> {
+    pub fn among_libraries(&self, version: &str) -> Result<PathBuf, BuildError> {
         let (release, directory) = (self.running.in_version(version)?, self.libraries_of(version));
         let path = directory.join(release.file());
         if path.exists() { Ok(path) } else { release.copy_into(&directory) }
