@@ -24,12 +24,18 @@ const FILES_MAX: usize = 500;
 const BYTES_MAX: u64 = 64 << 20;
 const TOO_LARGE: &str = "it changes more than";
 const TEST_DIRECTORIES_MAX: usize = 8;
-/// The directories with tests and documents.
-const ASIDE: [&str; 8] =
-    ["test", "tests", "testdata", "doc", "docs", "release-notes", ".changelog", ".github"];
+/// The directories with tests and documents, and the settings of CI.
+const ASIDE: [&str; 9] =
+    ["test", "tests", "testdata", "doc", "docs", "release-notes", ".changelog", ".github", "Jenkinsfile"];
 
 /// A zip archive of each directory.
 type Archives = BTreeMap<PathBuf, Rc<[u8]>>;
+
+/// That of a directory of tests. Those for a newer JDK also use the helpers in `test`.
+fn archives_of(directory: &Path, all: &Archives) -> Vec<Rc<[u8]>> {
+    let wanted = BTreeSet::from([directory.to_owned(), directory.with_file_name("test")]);
+    wanted.iter().filter_map(|own| all.get(own).cloned()).collect()
+}
 
 /// One commit.
 #[derive(Clone)]
@@ -47,14 +53,14 @@ impl Fetched {
     pub(super) fn tests(&self, trees: &[&Path]) -> Vec<TestFile> {
         let root = root(&self.changes, trees);
         let test = |(path, sides): (&PathBuf, &[_; 2])| {
-            let (path, archive) = match java_tests(path) {
-                Some(directory) => (path.as_path(), self.test_directories.get(directory).cloned()),
-                None => (path.strip_prefix(root.as_ref()?).ok().filter(|_| is_test(path))?, None),
+            let (path, archives) = match java_tests(path) {
+                Some(directory) => (path.as_path(), archives_of(directory, &self.test_directories)),
+                None => (path.strip_prefix(root.as_ref()?).ok().filter(|_| is_test(path))?, Vec::new()),
             };
             is_inner_path(&path.to_string_lossy()).then(|| TestFile {
                 path: path.to_owned(),
                 sides: sides.clone(),
-                archive,
+                archives,
             })
         };
         self.changes.iter().filter_map(test).collect()
@@ -117,10 +123,11 @@ impl Repositories {
             return Err(missing());
         }
         let later = |file: &TestFile| {
-            let archive = archives.get(java_tests(&file.path)?)?;
+            let directory = java_tests(&file.path)?;
+            let archive = archives.get(directory)?;
             let text = Jar::open(&**archive, archive.len() as u64).ok()?.read(file.path.to_str()?).ok()?;
             let sides = [file.sides[1].clone(), Some(text.into())];
-            Some(TestFile { path: file.path.clone(), sides, archive: Some(Rc::clone(archive)) })
+            Some(TestFile { path: file.path.clone(), sides, archives: archives_of(directory, &archives) })
         };
         Ok(files.iter().filter_map(later).collect())
     }
@@ -294,8 +301,11 @@ fn test_directories<'f>(
         file.metadata().ok().filter(|file| file.len() <= BYTES_MAX)?;
         Some((directory.to_owned(), std::fs::read(file).ok()?.into()))
     };
-    let all: BTreeSet<_> = files.filter_map(|file| java_tests(file)).collect();
-    all.into_iter().filter_map(archive).take(TEST_DIRECTORIES_MAX).collect()
+    let all: BTreeSet<_> = files
+        .filter_map(|file| java_tests(file))
+        .flat_map(|own| [own.to_owned(), own.with_file_name("test")])
+        .collect();
+    all.iter().map(PathBuf::as_path).filter_map(archive).take(TEST_DIRECTORIES_MAX).collect()
 }
 
 /// The changes of these files of a component, which may lie in any directory of its repository.
@@ -382,6 +392,7 @@ fn is_code(path: &Path) -> bool {
 
 fn is_aside(path: &Path) -> bool {
     is_test(path)
+        || java_tests(path).is_some()
         || path.extension().is_some_and(|end| end == "md" || end == "adoc")
         || path.iter().any(|name| ASIDE.iter().any(|aside| name == *aside))
 }

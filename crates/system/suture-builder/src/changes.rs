@@ -22,14 +22,14 @@ pub struct TestFile {
     pub path: PathBuf,
     /// Its content before and after upstream's change.
     pub sides: [Content; 2],
-    /// For Java, a zip archive of the directory of tests that it is in.
-    pub archive: Option<Rc<[u8]>>,
+    /// For Java, zip archives of the directories of tests that it may use.
+    pub archives: Vec<Rc<[u8]>>,
 }
 
 impl TestFile {
     /// A file that needs no other tests.
     pub fn new((path, sides): (PathBuf, [Content; 2])) -> Self {
-        Self { path, sides, archive: None }
+        Self { path, sides, archives: Vec::new() }
     }
 
     /// Both sides as text.
@@ -59,13 +59,16 @@ pub fn differing(trees: &[PathBuf; 2], files: impl IntoIterator<Item = PathBuf>)
     all.filter(|([old, new], _)| old != new).map(|(sides, file)| (file, sides)).collect()
 }
 
-/// The directory of tests that a Java file is in: `src/test`, or else `test` outside the sources.
+/// The directory of tests that a Java file is in: `src/test`, one like `src/test-jdk17`, or else `test` outside the sources.
 pub fn java_tests(file: &Path) -> Option<&Path> {
     file.extension().filter(|end| *end == "java")?;
     let is_outside = |directory: &&Path| {
         directory.ends_with("test") && !directory.iter().any(|name| name == "java" || name == "src")
     };
-    file.ancestors()
-        .find(|directory| directory.ends_with("src/test"))
-        .or_else(|| file.ancestors().filter(is_outside).last())
+    let is_inside = |directory: &&Path| {
+        let rest = directory.file_name().and_then(|name| name.to_str()?.strip_prefix("test"));
+        rest.is_some_and(|rest| !rest.starts_with(char::is_alphabetic))
+            && directory.parent().is_some_and(|own| own.ends_with("src"))
+    };
+    file.ancestors().find(is_inside).or_else(|| file.ancestors().filter(is_outside).last())
 }

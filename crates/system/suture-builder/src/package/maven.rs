@@ -22,6 +22,8 @@ use crate::patch;
 use suture_identify::{Contents, classifier};
 
 const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0";
+/// The name that os-maven-plugin has for this machine's CPU.
+const DETECTED_ARCH: &str = if cfg!(target_arch = "aarch64") { "aarch_64" } else { "x86_64" };
 /// Repositories beside Maven Central, each after a part of the coordinates that it has.
 const REPOSITORIES: [(&str, &str); 6] = [
     ("org.hyperledger.besu", "https://hyperledger.jfrog.io/artifactory/besu-maven/"),
@@ -268,6 +270,9 @@ fn maven(
     std::fs::create_dir_all(into.join(".mvn")).map_err(BuildError::doing("fetching the jars"))?;
     let mut command = Command::new("mvn");
     command.args(["--batch-mode", "--quiet", "--strict-checksums", "-DoutputDirectory=."]);
+    // A POM may name jars by what an extension detects. Maven loads none here, and rejects the POM without a value.
+    command.arg("-Dos.detected.name=linux").arg(format!("-Dos.detected.arch={DETECTED_ARCH}"));
+    command.arg(format!("-Dos.detected.classifier=linux-{DETECTED_ARCH}"));
     // A download ends before the optimising compiler pays off.
     let options = format!("-XX:TieredStopAtLevel=1 {}", std::env::var("MAVEN_OPTS").unwrap_or_default());
     command.args(arguments).env("MAVEN_OPTS", options);

@@ -137,23 +137,30 @@ pub(super) fn run(
             ),
         );
         let script = format!(
-            "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {}:/tmp/work/added {}",
+            "\"$JAVAC\" -J{} -nowarn -proc:none -encoding UTF-8 -d /tmp/classes -sourcepath {}:{}:/tmp/work/added {}",
             QUICK_START.replace(' ', " -J"),
             quoted(&sources),
+            quoted(&root.with_file_name("test/java")),
             quoted(&Path::new(SOURCE).join(&main))
         );
         let compile = |script: &str| test_run::compile(watch, (&sandbox, script), deadline).map_err(failed());
         let own = compile(&script)?;
         let is_foreign = own.is_err();
+        // The classes of a failed attempt would keep the compiler from making those that they use.
         if let Err(output) = own
-            && compile(&format!("CLASSPATH=/tmp/work/{RELEASE}:$CLASSPATH {script}"))?.is_err()
+            && compile(&format!("rm -rf /tmp/classes/*; CLASSPATH=/tmp/work/{RELEASE}:$CLASSPATH {script}"))?
+                .is_err()
         {
             let (_, said) = first_error(&output.replace(&format!("{}/", sources.display()), ""), "");
             let outcome = not_run(&format!("it doesn't compile: {said}"));
             return Ok(names.iter().map(|name| ((*name).to_owned(), outcome.clone())).collect());
         }
         // Tests name their files by paths from the directory of their module.
-        let top = if root.ends_with("src/test") { suture_os::files::directory_of(&root) } else { &root };
+        let top = if root.parent().is_some_and(|own| own.ends_with("src")) {
+            suture_os::files::directory_of(&root)
+        } else {
+            &root
+        };
         let outcome = |name: &&str| {
             let script = format!(
                 "cd /var/tmp && ln -sf {} . && \"${{JAVAC%c}}\" {QUICK_START} -ea org.junit.platform.console.ConsoleLauncher \
@@ -199,11 +206,13 @@ fn lay_out(
 ) -> io::Result<(PathBuf, String)> {
     files::directory(suture_os::files::directory_of(work), 0o700)?;
     let (source, root) = (work.join("source"), java_tests(&file.path).unwrap_or(Path::new("")));
-    if let Some(archive) = file.archive.as_deref() {
-        let archive = Jar::open(archive, archive.len() as u64).map_err(io::Error::other)?;
+    for archive in &file.archives {
+        let archive = Jar::open(&**archive, archive.len() as u64).map_err(io::Error::other)?;
         // All jars are on the class path.
-        let is_needed =
-            |name: &&str| Path::new(name).starts_with(root) && !name.ends_with("/module-info.java");
+        let is_needed = |name: &&str| {
+            [root, &root.with_file_name("test")].iter().any(|own| Path::new(name).starts_with(own))
+                && !name.ends_with("/module-info.java")
+        };
         for name in archive.names().filter(|name| is_inner_path(name)).filter(is_needed) {
             write(&source.join(name), &archive.read(name).map_err(io::Error::other)?)?;
         }
@@ -251,5 +260,8 @@ mod tests {
         assert_eq!(tests, Some(("org.T".into(), vec!["testNew".into(), "slow".into()])));
         let classes = ["test/org/test/T.java", "java/org/test/T.java"].map(|file| class(file.as_ref()));
         assert_eq!(classes, [Some("org.test.T".into()), None]);
+        let classes =
+            ["test-jdk17", "test21", "testing"].map(|top| class(format!("src/{top}/java/T.java").as_ref()));
+        assert_eq!(classes, [Some("T".into()), Some("T".into()), None]);
     }
 }

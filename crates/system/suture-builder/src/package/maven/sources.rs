@@ -453,6 +453,13 @@ mod tests {
     }
 
     #[test]
+    fn a_pom_is_read_although_it_names_jars_by_the_detected_platform() {
+        let sources =
+            Sources::new(Coordinates::parse("io.netty:netty-handler:4.1.113.Final").unwrap()).unwrap();
+        assert_eq!(sources.repository().unwrap().as_deref(), Some("https://github.com/netty/netty"));
+    }
+
+    #[test]
     fn only_the_compiler_needs_optional_and_provided_jars() {
         let all = [
             ("plain", ""),
