@@ -260,6 +260,24 @@ fn copy_each(lists: &[String], more: &[String], into: &Path) -> Result<Vec<PathB
     watched(&mut |_| (), |watch, _| maven(watch, &arguments, into)).map(|_| directories)
 }
 
+/// Adds the jars of those lists that can be fetched. Their names sort last, so the jars that were there come first.
+fn add_available(lists: &[String], into: &Path) -> Result<(), BuildError> {
+    let failed = || BuildError::doing("fetching the jars");
+    if lists.is_empty() {
+        return Ok(());
+    }
+    let place = tempfile::tempdir().map_err(failed())?;
+    for directory in copy_each(lists, &[], place.path())? {
+        for file in sources::files(&directory) {
+            if file.extension().is_some_and(|end| end == "jar") && !into.join(&file).exists() {
+                std::fs::copy(directory.join(&file), into.join(format!("~{}", file.display())))
+                    .map_err(failed())?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// The inner error is what Maven says.
 fn maven(
     watch: &Watch,

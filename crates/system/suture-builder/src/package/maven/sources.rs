@@ -9,7 +9,7 @@ use suture_advisory::incoming::FixLocation;
 use suture_advisory::recipe::{Releases, is_inner_path};
 use suture_classes::jar::{Jar, is_description};
 
-use super::{Coordinates, copy_dependencies, copy_each, copy_jars, maven, write_project};
+use super::{Coordinates, add_available, copy_dependencies, copy_each, copy_jars, maven, write_project};
 use crate::changes::{Changes, Upstream, differing};
 use crate::cleanup::WorkDirectory;
 use crate::error::BuildError;
@@ -292,9 +292,10 @@ impl Sources {
     pub(super) fn libraries(&self, into: &Path) -> Result<PathBuf, BuildError> {
         let (own, optional) = (self.running.element(true), self.uninherited(false)?);
         // Most files compile without the optional ones, of which some may be unpublished.
-        if optional.is_empty() || copy_dependencies(&[&*own, &optional].concat(), into)?.is_err() {
+        if optional.is_empty() || copy_dependencies(&(own + &optional.concat()), into)?.is_err() {
             let path = self.among_libraries(self.running.version())?;
             copy_jars(suture_os::files::directory_of(&path), into).map_err(failed())?;
+            add_available(&optional, into)?;
         }
         Ok(into.join(self.running.file()))
     }
@@ -304,9 +305,11 @@ impl Sources {
         let launcher = Coordinates::parse(super::junit::LAUNCHER).map(|launcher| launcher.element(false));
         let least = self.running.element(true) + &launcher.unwrap_or_default();
         // Some libraries of tests are unpublished modules of the project.
-        if copy_dependencies(&(least.clone() + &self.uninherited(true)?), into)?.is_err() {
+        let others = self.uninherited(true)?;
+        if copy_dependencies(&(least.clone() + &others.concat()), into)?.is_err() {
             copy_dependencies(&least, into)?
                 .map_err(|said| BuildError::doing("fetching JUnit")(std::io::Error::other(said)))?;
+            add_available(&others, into)?;
         }
         Ok(())
     }
@@ -316,7 +319,7 @@ impl Sources {
         self.pom().map(repository)
     }
 
-    fn uninherited(&self, with_tests: bool) -> Result<String, BuildError> {
+    fn uninherited(&self, with_tests: bool) -> Result<Vec<String>, BuildError> {
         Ok(optional_dependencies(self.pom()?, with_tests).iter().map(|found| found.element(true)).collect())
     }
 
@@ -407,6 +410,7 @@ fn optional_dependencies(pom: &str, with_tests: bool) -> Vec<Coordinates> {
         let value = |name| dependency.children().find(|node| node.has_tag_name(name))?.text();
         let is_wanted = match value("scope") {
             None | Some("compile") => value("optional") == Some("true"),
+            Some("runtime") => with_tests && value("optional") == Some("true"),
             Some("test") => with_tests && !value("groupId")?.contains("junit"),
             Some(scope) => scope == "provided",
         };
@@ -460,19 +464,29 @@ mod tests {
     }
 
     #[test]
+    fn an_unpublished_library_leaves_out_no_other() {
+        let lists = ["org.example.none:none:1", "org.slf4j:slf4j-api:1.7.30"]
+            .map(|name| Coordinates::parse(name).unwrap().element(true));
+        let into = tempfile::tempdir().unwrap();
+        add_available(&lists, into.path()).unwrap();
+        assert_eq!(files(into.path()), ["~slf4j-api-1.7.30.jar".into()].into());
+    }
+
+    #[test]
     fn only_the_compiler_needs_optional_and_provided_jars() {
         let all = [
             ("plain", ""),
             ("optional", "<optional>true</optional>"),
             ("provided", "<scope>provided</scope>"),
             ("test", "<scope>test</scope><optional>true</optional>"),
+            ("logger", "<scope>runtime</scope><optional>true</optional>"),
             ("native", "<scope>provided</scope><classifier>${os}</classifier>"),
         ];
         let all = all.map(|(name, more)| {
             format!("<dependency><groupId>g</groupId><artifactId>{name}</artifactId><version>1</version>{more}</dependency>")
         });
         let pom = format!("<project xmlns='x'><dependencies>{}</dependencies></project>", all.concat());
-        assert_eq!(optional_dependencies(&pom, true).len(), 3);
+        assert_eq!(optional_dependencies(&pom, true).len(), 4);
         let found = optional_dependencies(&pom, false);
         assert_eq!(
             found.iter().map(ToString::to_string).collect::<Vec<_>>(),
