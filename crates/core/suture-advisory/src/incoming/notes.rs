@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn notes_are_texts_near_the_top() {
         assert!(
-            ["CHANGES.txt", "NEWS", "release-notes/VERSION-2.x", "docs/changelog.md"]
+            ["CHANGES.txt", "NEWS", "release-notes/VERSION-2.x", "site/changelog.md"]
                 .into_iter()
                 .all(is_notes)
         );
