@@ -318,7 +318,12 @@ impl Ports for JarFixes {
         deadline: Instant,
     ) -> Result<Results, BuildError> {
         let of_release = |sources: &Sources, version: Option<&str>| {
-            let published = version.map(|own| sources.among_libraries(own)).transpose()?;
+            let published = match version.map(|own| sources.among_libraries(own)).transpose() {
+                Err(error @ BuildError::Interrupted { .. }) => return Err(error),
+                // With the libraries of the running version, a result can still refuse a port, but is no evidence.
+                Err(_) if !matches!(source, Source::TrialWithout(..)) => None,
+                published => published?,
+            };
             sources.jar(version).map(|jar| (jar, published))
         };
         let (jar, published) = match source {
