@@ -231,15 +231,13 @@ impl Finder {
         fix.touched = self.git.changes(&links, release).unwrap_or_default();
         let mut port = Port::merging(sources, merge_or_take)?;
         port.takes_reworked = true;
-        if let Ok(reference) = &mut fix.reference {
+        if let (Ok(reference), false) = (&mut fix.reference, guessed.is_empty()) {
             let named: Vec<_> =
                 classes::named(&location.words, reference).into_iter().map(str::to_owned).collect();
             port.packages = packages_in_batch(&fix.touched, &named);
             // Words may lead to another fix than the right one, whose test would then confirm it.
-            if !(guessed.is_empty() && port.packages.is_empty()) {
-                let foreign = classes::foreign(&location.words, reference);
-                reference.require(&named.iter().map(String::as_str).collect(), &foreign);
-            }
+            let foreign = classes::foreign(&location.words, reference);
+            reference.require(&named.iter().map(String::as_str).collect(), &foreign);
         }
         fix.touched.retain(|file, _| is_among(&port.packages, file));
         Ok(Some(port.of_commits(&links, release, &mut self.git)))
