@@ -1,12 +1,40 @@
-//! Keeps the old version of an enum from which a fix only removes constants.
+//! Keeps the old version of an enum from which a fix only removes constants, and evens out how compilers list those.
 
 use suture_classfile::access::{ENUM, FINAL, PUBLIC, SYNTHETIC};
-use suture_classfile::{Class, Instruction, Value, shown};
+use suture_classfile::{Class, Error, Instruction, Value, shown};
 use suture_delta::jvm::Fact;
 
 use crate::findings::Findings;
 use crate::names::{self, CONSTRUCTOR, INITIALISER};
 use crate::versions::Classes;
+
+/// Since Java 15, the compiler lists the constants in this method rather than in the initialiser.
+pub(crate) const LIST: &str = "$values";
+
+/// An enum as earlier compilers make it, without that method.
+pub(crate) fn with_inline_list(class: Class) -> Result<Class, Error> {
+    let find = |name: &str| {
+        let at = class.methods.iter().position(|own| own.name == name)?;
+        Some((at, class.methods[at].code.clone()?))
+    };
+    let (Some((list_at, mut list)), Some((start_at, mut start))) = (find(LIST), find(INITIALISER)) else {
+        return Ok(class);
+    };
+    // That is its return.
+    list.instructions.pop();
+    let inlined = |own: &Instruction| match own {
+        Instruction::Member(_, used) if used.name == LIST && used.owner == class.name => {
+            list.instructions.clone()
+        }
+        _ => vec![own.clone()],
+    };
+    start.replace(start.instructions.iter().map(inlined).collect());
+    start.stack_slots = start.stack_slots.max(list.stack_slots);
+    let mut file = class.file;
+    file.methods[start_at].set_code(&mut file.pool, &start)?;
+    file.methods.remove(list_at);
+    Class::of(file)
+}
 
 /// New code doesn't expect a removed constant, so the JVM must not have used the enum yet.
 pub(crate) fn keep_constants(old: &Classes, new: &mut Classes, findings: &mut Findings<'_>) {
@@ -27,9 +55,10 @@ fn only_loses_constants(classes: &Classes, old: &Class, new: &Class) -> bool {
             && names::uses_in(class).all(|(_, used)| {
                 used.owner == class.name || used.owner == "java/lang/Enum" || used.name == "clone"
             })
-            && class.methods.iter().all(|method| {
-                ["values", "$values", "valueOf", CONSTRUCTOR, INITIALISER].contains(&&*method.name)
-            })
+            && class
+                .methods
+                .iter()
+                .all(|method| ["values", LIST, "valueOf", CONSTRUCTOR, INITIALISER].contains(&&*method.name))
     };
     let lists = |instruction: &Instruction| match instruction {
         Instruction::Member(_, used) => {

@@ -11,7 +11,7 @@ use suture_classfile::opcode::INVOKEINTERFACE;
 use suture_classfile::{Class, Entry, Instruction, Method, shown};
 
 use crate::jar::{Jar, is_class, is_description, is_signature};
-use crate::names;
+use crate::{enums, names};
 
 /// The content of files, by their paths in a jar.
 pub type Files = BTreeMap<String, Vec<u8>>;
@@ -77,7 +77,12 @@ pub fn changed_sources([old, new]: [&Jar<&[u8]>; 2]) -> BTreeSet<String> {
 
 fn class(files: [&[u8]; 3]) -> Result<Vec<u8>, String> {
     let [running, twin, fixed] = files.map(|file| Class::read(file).map_err(|error| error.to_string()));
-    let (running, twin, fixed) = (running?, twin?, fixed?);
+    let running = running?;
+    let is_earlier = running.methods.iter().all(|method| method.name != enums::LIST);
+    let [twin, fixed] = [twin?, fixed?].map(|class| {
+        if is_earlier { enums::with_inline_list(class).map_err(|error| error.to_string()) } else { Ok(class) }
+    });
+    let (twin, fixed) = (twin?, fixed?);
     if differs_only_in_lines([&twin, &fixed]) {
         return Ok(files[0].to_vec());
     }

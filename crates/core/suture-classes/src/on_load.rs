@@ -1,12 +1,12 @@
 //! Lets a class that no rewriting can patch get its fixed form when it loads, with any fields, constants and new supertypes.
 //!
 //! The comparison then takes the fixed form for the old one, and each JVM that has loaded the class refuses the patch.
-//! A loaded class can't lose members again, so it keeps that form after a revert. The old code must still link with it.
+//! A loaded class can't lose members again, so it keeps that form after a revert. Old code that wouldn't link with it is deferred too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use suture_classfile::access::{FINAL, INTERFACE, PRIVATE, PROTECTED, PUBLIC, STATIC};
-use suture_classfile::{Class, Error, shown};
+use suture_classfile::{Class, Error, Method, shown};
 use suture_delta::Refusal;
 use suture_delta::RefusalCode::UnresolvedReference;
 use suture_delta::jvm::Fact;
@@ -15,6 +15,7 @@ use crate::findings::{Findings, RESTART};
 use crate::graft::differs_only_in_lines;
 use crate::lower::Lowered;
 use crate::names;
+use crate::numbered::is_numbered;
 use crate::versions::{Classes, Versions, lineage};
 
 /// Classes with names of their own, each with the refusal that it would get otherwise.
@@ -79,10 +80,20 @@ impl OnLoad {
             }
             old.insert(name.clone(), class.clone());
         }
-        for (name, original) in &this.originals {
-            if let Some(what) = this.lost(original, [&before, new]) {
-                let message = format!("its fixed form lacks {what}, which other code may need");
-                findings.refuse(UnresolvedReference, Some(original), &names::class(name), &message, RESTART);
+        for original in this.originals.values() {
+            for (class, what) in this.lost(original, [&before, new]) {
+                let message = if class.name == original.name {
+                    format!("its fixed form lacks {what}, which other code may need")
+                } else {
+                    format!("it needs {what} in its old form")
+                };
+                findings.refuse(
+                    UnresolvedReference,
+                    Some(class),
+                    &names::class(&class.name),
+                    &message,
+                    RESTART,
+                );
             }
         }
         findings.notes.extend(deferred.keys().map(|name| {
@@ -94,27 +105,32 @@ impl OnLoad {
         this
     }
 
-    /// Something of a class that other jars can use, or that the rest of its old jar does.
-    fn lost(&self, old: &Class, [before, after]: [&Classes; 2]) -> Option<String> {
+    /// What the fixed form of a class lacks. Each comes with a class of the old jar that needs it, which can be deferred too,
+    /// or else with the class itself, if other jars can use it.
+    fn lost<'c>(&self, old: &'c Class, [before, after]: [&'c Classes; 2]) -> Vec<(&'c Class, String)> {
         const OPEN: u16 = PUBLIC | PROTECTED;
-        let above = |side: &Classes| lineage(&old.name, &|name| side.get(name).cloned());
-        let (new, supertypes) = (&after[&old.name], above(after));
-        if let Some((name, _)) = above(before)
+        let above = |name: &str, side: &Classes| lineage(name, &|name| side.get(name).cloned());
+        let (new, supertypes) = (&after[&old.name], above(&old.name, after));
+        if let Some((name, _)) = above(&old.name, before)
             .iter()
             .find(|(name, _)| name != names::OBJECT && supertypes.iter().all(|own| own.0 != *name))
         {
-            return Some(format!("the supertype {}", names::class(name)));
+            return vec![(old, format!("the supertype {}", names::class(name)))];
         }
         let (was, is) = (old.file.access, new.file.access);
         let has_heirs =
             was & PUBLIC != 0 || before.values().any(|own| own.parent.as_ref() == Some(&old.name));
         if (was ^ is) & INTERFACE != 0 || was & !is & PUBLIC != 0 || !was & is & FINAL != 0 && has_heirs {
-            return Some("its modifiers".to_owned());
+            return vec![(old, "its modifiers".to_owned())];
         }
-        let fields = old.fields.iter().map(|own| (&own.name, &own.descriptor, own.access));
-        let mut members =
-            fields.chain(old.methods.iter().map(|own| (&own.name, &own.descriptor, own.access)));
-        let (name, ..) = members.find(|(name, descriptor, was)| {
+        // Compilers number their accessors, so one name may stand for another field afterwards.
+        let is_renumbered =
+            |own: &Method| is_numbered(own) && new.method(&own.name, &own.descriptor) != Some(own);
+        let fields = old.fields.iter().map(|own| (&own.name, &own.descriptor, own.access, false));
+        let methods =
+            old.methods.iter().map(|own| (&own.name, &own.descriptor, own.access, is_renumbered(own)));
+        let mut all = Vec::new();
+        for (name, descriptor, was, is_renumbered) in fields.chain(methods) {
             let inherited = supertypes.iter().flat_map(|(_, class)| class);
             let mut owners = inherited.take(if *name == names::CONSTRUCTOR { 1 } else { usize::MAX });
             let is_kept = owners.find_map(|own| own.access_of(name, descriptor)).is_some_and(|is| {
@@ -122,25 +138,28 @@ impl OnLoad {
                     && !was & is & (PRIVATE | FINAL) == 0
                     && (was & !is & OPEN == 0 || is & PUBLIC != 0)
             });
-            // Only its own nest can use a private member.
+            if is_kept && !is_renumbered {
+                continue;
+            }
+            if old.file.access & PUBLIC != 0 && was & OPEN != 0 {
+                return vec![(old, names::member(&old.name, name))];
+            }
+            // Only its own nest can use a private member. A user that doesn't change has been compiled for the new accessor.
             let may_use = |user: &Class| {
-                was & PRIVATE == 0 || names::outermost(&user.name) == names::outermost(&old.name)
+                (was & PRIVATE == 0 || names::outermost(&user.name) == names::outermost(&old.name))
+                    && !self.originals.contains_key(&user.name)
+                    && after.get(&user.name).is_some_and(|new| !is_kept || new.methods != user.methods)
             };
-            let is_used = || {
-                let users =
-                    before.values().filter(|user| !self.originals.contains_key(&user.name) && may_use(user));
-                users.filter(|user| after.contains_key(&user.name)).flat_map(|user| names::uses_in(user)).any(
-                    |(_, used)| {
-                        (&used.name, &used.descriptor) == (name, descriptor)
-                            && lineage(&used.owner, &|name| before.get(name).cloned())
-                                .iter()
-                                .any(|own| own.0 == old.name)
-                    },
-                )
+            let needs = |user: &Class| {
+                names::uses_in(user).any(|(_, used)| {
+                    (&used.name, &used.descriptor) == (name, descriptor)
+                        && above(&used.owner, before).iter().any(|own| own.0 == old.name)
+                })
             };
-            !is_kept && (old.file.access & PUBLIC != 0 && was & OPEN != 0 || is_used())
-        })?;
-        Some(names::member(&old.name, name))
+            let users = before.values().filter(|user| may_use(user) && needs(user));
+            all.extend(users.map(|user| (&**user, names::member(&old.name, name))));
+        }
+        all
     }
 
     /// The classes whose static initialisers have not run.

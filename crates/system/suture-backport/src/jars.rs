@@ -29,7 +29,7 @@ use self::finder::{Finder, Fix, Missing, tolerated};
 use self::reference::Published;
 use crate::blame::{self, Complaint, Match, Place};
 use crate::judge::{Doubt, Source, Test};
-use crate::text::Merges;
+use crate::text::{Merges, statements};
 use crate::{Ports, Trial, reason};
 use suture_proposal::update::FixStatus;
 
@@ -171,9 +171,13 @@ fn merged(
     let mut all = Changes::new();
     for (file, sides @ [old, new]) in trial.iter().flat_map(|number| &candidates[*number].changes) {
         let [_, ours] = all.entry(file.clone()).or_insert_with(|| sides.clone());
-        *ours = merges
-            .merge_file(file, [ours, old, new])?
-            .ok_or_else(|| PortError::conflict(file, "another fix"))?;
+        // The port of one fix may have brought an earlier one along.
+        *ours = match merges.merge_file(file, [ours, old, new])? {
+            Some(both) => both,
+            None if statements::contains(file, [ours, old, new])? => continue,
+            None if statements::contains(file, [new, old, ours])? => new.clone(),
+            None => return Err(PortError::conflict(file, "another fix").into()),
+        };
     }
     Ok(all)
 }

@@ -72,6 +72,7 @@ impl Finder {
         sources: &mut Sources,
         on_step: &mut dyn FnMut(&str),
     ) -> Result<(Fix, Vec<Changes>), BuildError> {
+        let location = &self.with_first_release(location.clone(), sources, on_step)?;
         let alone = self.find_in(location, sources, on_step)?;
         let names = siblings(&alone.0, sources.artifact());
         let is_free = !names.is_empty() && names.is_disjoint(&location.also_in);
@@ -83,6 +84,41 @@ impl Finder {
         let joined = Some((joined, take(&mut self.published)));
         (self.published, self.releases) = own;
         Ok((Fix { joined, ..fix }, ports))
+    }
+
+    fn whole(
+        &mut self,
+        release: &str,
+        location: &FixLocation,
+        sources: &mut Sources,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<Whole, BuildError> {
+        let key = (release.to_owned(), location.also_in.clone());
+        if !self.releases.contains_key(&key) {
+            on_step(&format!("comparing the sources of {release}"));
+            let mut draft = None;
+            let port = tolerated(backport(sources, (release, &location.also_in), &mut draft))?;
+            self.releases.insert(key.clone(), (port, draft));
+        }
+        Ok(self.releases[&key].clone())
+    }
+
+    /// A release that changes only stamps and documents, and raises no library, has its fix from the one before.
+    fn with_first_release(
+        &mut self,
+        mut location: FixLocation,
+        sources: &mut Sources,
+        on_step: &mut dyn FnMut(&str),
+    ) -> Result<FixLocation, BuildError> {
+        while let (Some(release), None) = (&location.release, &location.recipe)
+            && let (Ok(_), Some(Take { releases: Some(Releases { from, .. }), files, .. })) =
+                self.whole(release, &location, sources, on_step)?
+            && files.is_empty()
+            && from != sources.running.version()
+        {
+            location.release = Some(from);
+        }
+        Ok(location)
     }
 
     fn find_in(
@@ -129,14 +165,7 @@ impl Finder {
                 );
             }
             if let Some(release) = location.release.as_ref().filter(|_| !fix.is_misplaced) {
-                let key = (release.clone(), location.also_in.clone());
-                if !self.releases.contains_key(&key) {
-                    on_step(&format!("comparing the sources of {release}"));
-                    let mut draft = None;
-                    let port = tolerated(backport(sources, (release, &location.also_in), &mut draft))?;
-                    self.releases.insert(key.clone(), (port, draft));
-                }
-                let (port, draft) = self.releases[&key].clone();
+                let (port, draft) = self.whole(release, location, sources, on_step)?;
                 results.insert(0, port);
                 fix.draft = fix.draft.or(draft);
             }
@@ -228,6 +257,7 @@ impl Finder {
         if links.is_empty() {
             return Ok(None);
         }
+        tracing::debug!(?location.names, ?links, guessed = guessed.len());
         fix.touched = self.git.changes(&links, release).unwrap_or_default();
         let mut port = Port::merging(sources, merge_or_take)?;
         port.takes_reworked = true;
@@ -269,12 +299,18 @@ fn siblings(Fix { touched, reference, .. }: &Fix, artifact: &str) -> BTreeSet<St
         }
     }
     let [others, own] = modules;
-    let prefix = own.iter().find_map(|module| artifact.strip_suffix(module)).unwrap_or_default();
+    let prefix = own.iter().find_map(|module| prefix(artifact, module)).unwrap_or_default();
     others
         .difference(&own)
         .map(|module| format!("{prefix}{module}"))
         .filter(|name| name != artifact)
         .collect()
+}
+
+/// What the name of an artifact has before that of its directory. A later branch may have split `codec` into `codec-base` and others.
+fn prefix<'a>(artifact: &'a str, module: &str) -> Option<&'a str> {
+    let parts = module.rmatch_indices('-').map(|(end, _)| &module[..end]);
+    [module].into_iter().chain(parts).find_map(|own| artifact.strip_suffix(own))
 }
 
 /// The port of all that the release changes in the files of a smaller one and around them.
@@ -336,5 +372,17 @@ fn backport(
     match hidden.map_or_else(raised, |file| Ok(vec![file]))?.into_iter().rfind(|file| !is_covered(file)) {
         Some(file) => Err(PortError::Outside { file }.into()),
         None => Ok(changes),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_module_that_was_split_later_gives_the_prefix_too() {
+        let found =
+            ["codec", "codec-base", "netty-codec", "http"].map(|module| prefix("netty-codec", module));
+        assert_eq!(found, [Some("netty-"), Some("netty-"), Some(""), None]);
     }
 }

@@ -6,6 +6,8 @@ use std::path::Path;
 use suture_builder::changes::Content;
 use suture_builder::{BuildError, patch};
 
+use super::keeps_code;
+
 /// The text up to the next `;`, `{` or `}`.
 struct Statement<'a> {
     /// With the comments and spaces before it.
@@ -85,6 +87,28 @@ pub(crate) fn with_imports([running, ported, released]: [&str; 3]) -> String {
     head.iter().chain(missing).chain(rest).map(|own| own.text).collect()
 }
 
+/// One line for each.
+fn lines(all: &[Statement<'_>]) -> String {
+    all.iter().flat_map(|own| [&own.code, "\n"]).collect()
+}
+
+fn java<'c>(file: &Path, sides: [&'c Content; 3]) -> Option<[&'c str; 3]> {
+    let [ours, old, new] = sides.map(|side| str::from_utf8(side.as_ref()?).ok());
+    file.extension().is_some_and(|end| end == "java").then_some([ours?, old?, new?])
+}
+
+/// Whether the first file of Java has the change from the second to the third, perhaps with more statements among the new ones.
+pub(crate) fn contains(file: &Path, sides: [&Content; 3]) -> Result<bool, BuildError> {
+    let Some(texts) = java(file, sides) else { return Ok(false) };
+    let code = |text| Vec::from_iter(statements(text).into_iter().filter(|own| !is_import(own)));
+    let [ours, old, new] = texts.map(|text| lines(&code(text)).into_bytes());
+    let (own, later) = (patch::hunks([&old, &new])?, patch::hunks([&new, &ours])?);
+    let is_altered = |[_, added]: &[Range<usize>; 2]| {
+        later.iter().any(|[removed, _]| removed.start.max(added.start) < removed.end.min(added.end))
+    };
+    Ok(!own.iter().any(is_altered) && keeps_code([ours, old, new].map(|all| Some(all.into())).each_ref()))
+}
+
 /// Whether two edits of these statements have no clear order.
 fn collide(one: &Range<usize>, other: &Range<usize>) -> bool {
     one.start < other.end && other.start < one.end || one == other
@@ -92,15 +116,9 @@ fn collide(one: &Range<usize>, other: &Range<usize>) -> bool {
 
 /// Merges the change from the second file to the third into the first. `None` if they conflict, or aren't Java.
 pub(crate) fn merge(file: &Path, sides: [&Content; 3]) -> Result<Option<Content>, BuildError> {
-    let texts = sides.map(|side| str::from_utf8(side.as_ref()?).ok());
-    let ([Some(ours), Some(old), Some(new)], true) =
-        (texts, file.extension().is_some_and(|end| end == "java"))
-    else {
-        return Ok(None);
-    };
+    let Some(texts) = java(file, sides) else { return Ok(None) };
     let [(imports, ours), (old_imports, old), (new_imports, new)]: [(Vec<_>, Vec<_>); 3] =
-        [ours, old, new].map(|text| statements(text).into_iter().partition(is_import));
-    let lines = |all: &[Statement<'_>]| all.iter().flat_map(|own| [&own.code, "\n"]).collect::<String>();
+        texts.map(|text| statements(text).into_iter().partition(is_import));
     let edits = |side| patch::hunks([lines(&old).as_bytes(), lines(side).as_bytes()]);
     let (drift, mut merged): (_, Vec<_>) = (edits(&ours)?, ours.iter().map(|own| own.text).collect());
     for [removed, added] in edits(&new)?.into_iter().rev() {
@@ -160,6 +178,18 @@ mod tests {
             assert_eq!(merged(texts), None);
         }
         assert_eq!(merged(["a(\" \");", "a(\"\");", "b(\"\");"]), None);
+    }
+
+    #[test]
+    fn a_change_is_contained_only_with_all_its_statements_in_their_places() {
+        let has = |ours: &str| {
+            let sides = [ours, "a(); weak(); b(); c();", "import p.X; a(); x(); y(); b(); c();"];
+            contains("A.java".as_ref(), sides.map(|text| Some(text.as_bytes().into())).each_ref()).unwrap()
+        };
+        assert!(has("a(); /* Why. */ x(); more(); y(); b(); other();"));
+        for ours in ["a(); x(); b(); c();", "a(); x(); y(); weak(); b(); c();", "a(); y(); b(); c(); x();"] {
+            assert!(!has(ours), "{ours}");
+        }
     }
 
     #[test]

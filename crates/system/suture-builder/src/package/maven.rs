@@ -5,6 +5,7 @@ pub mod junit;
 pub mod rebuild;
 pub(super) mod release;
 pub mod sources;
+mod undeclared;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

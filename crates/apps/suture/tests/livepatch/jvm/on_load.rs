@@ -114,16 +114,36 @@ fn a_class_that_is_loading_refuses_the_switch() {
 }
 
 #[test]
-fn old_code_must_still_link_with_the_fixed_form() {
-    for user in [
-        "",
-        "class User { int get(Store store) { return «store.size|0»; } }",
-        "// app/Open\npublic class Open «|extends Base» { public «int|long» size; }",
-    ] {
+fn other_jars_must_still_link_with_the_fixed_form() {
+    for (access, exit) in [("", 0), ("public", 3)] {
         let source = format!(
-            "{MAIN}\n// app/Store\nclass Base {{}} class Store «|extends Base» {{ «int|long» size; }}\n{user}\n"
+            "{MAIN}\n// app/Store\nclass Base {{}} {access} class Store «|extends Base» {{ public «int|long» size; }}\n"
         );
-        let exit = if user.is_empty() { 0 } else { 3 };
-        assert_eq!(jars(&source, 8).try_diff(&["--on-load"]).exit, Some(exit), "{user}");
+        assert_eq!(jars(&source, 8).try_diff(&["--on-load"]).exit, Some(exit), "{access}");
     }
+}
+
+/// `User` needs a field that is gone, and `Rule` an accessor whose name now stands for another field.
+const USERS: &str = r#"
+// app/Users
+class Base {}
+class Store «|extends Base» { «int|long» size = «1|2»; }
+class User { Store store; public String toString() { return store == null ? "«old|new»" : store.size + ""; } }
+class Rule { public String toString() { Range range = new Range(); return "" + range.«low|high» + range.«high|low»; }
+    static class Range «|extends Base» { private int low = 1, high = 2; «|private int step;» }
+    static int last(Range range) { return range.high; } }
+"#;
+
+#[test]
+fn a_class_that_needs_the_old_form_of_another_is_fixed_on_load_too() {
+    let pair = jars(&format!("{MAIN}{USERS}"), 8);
+    assert_eq!(pair.try_diff(&["--on-load"]).exit, Some(0));
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    assert_eq!(target.ask("User"), "old");
+    refused(&pair, &["apply"], &target, "unresolved-symbol", "app.User is loaded");
+    let mut target = start(INSTALLED, &pair.old, &[]);
+    done(&pair, &["apply"], &target);
+    assert_eq!(["User", "Rule"].map(|line| target.ask(line)), ["new", "21"]);
+    done(&pair, &["revert"], &target);
+    assert_eq!(["User", "Rule"].map(|line| target.ask(line)), ["new", "21"]);
 }

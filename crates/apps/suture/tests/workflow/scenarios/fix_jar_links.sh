@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # An advisory links to commits in any order, to one that brought the fault, and to one whose test only shows it.
+# The release that it names repeats the one with the fix.
 . "$(dirname "$0")/../machine.sh"
 
 # Usage: code ANSWER [PARENT]
@@ -22,11 +23,13 @@ change old
 change half
 change new
 links=$(git -C upstream rev-list --max-count=4 HEAD | sed 's,^,https://example.org/upstream/commit/,' | jq --raw-input '{type: "FIX", url: .}' | jq --slurp)
-EDIT=".references = $links" advisory CVE-2099-0001 Maven org.example:answer 0 1.0.1
+EDIT=".references = $links" advisory CVE-2099-0001 Maven org.example:answer 0 1.0.2
 # The new superclass keeps the whole release from going live.
 code new Exception | commit src/main/java/Answer.java
-git -C upstream tag 1.0.1
-code new Exception | maven_release 1.0.1
+for version in 1.0.1 1.0.2; do
+  git -C upstream tag $version
+  code new Exception | maven_release $version
+done
 mkdir lib
 cp server-1.0.0.jar answer-1.0.0.jar lib
 start_java -cp "$WORK/lib/*" Server

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::javac::Compiler;
 use super::sources::{Sources, files, write};
-use super::{Coordinates, junit};
+use super::{Coordinates, junit, undeclared};
 use crate::changes::{Changes, Upstream as _, differing};
 use crate::error::{BuildError, PortError};
 use crate::package::jars::{BY_MAVEN, Jars, pair};
@@ -38,6 +38,8 @@ pub struct Rebuilder {
     pub beside: Option<Beside>,
     /// The running jar and the source of each sibling that a change may reach into, by its name.
     siblings: BTreeMap<String, (Vec<u8>, PathBuf)>,
+    /// Those of them whose libraries have not been needed yet.
+    unfetched: Vec<Coordinates>,
     compiler: Compiler,
     libraries: TempDir,
     /// The content that runs, if that is known. It is proven before the first build.
@@ -55,6 +57,7 @@ impl Rebuilder {
             sources: Sources::new(coordinates)?,
             beside: None,
             siblings: BTreeMap::new(),
+            unfetched: Vec::new(),
             compiler,
             libraries,
             running,
@@ -67,6 +70,7 @@ impl Rebuilder {
     pub fn admit_siblings(&mut self, sources: &mut Sources) -> Result<(), BuildError> {
         for sibling in &mut sources.siblings {
             self.siblings.insert(sibling.running.file(), (sibling.jar(None)?, sibling.tree(None)?));
+            self.unfetched.push(sibling.running.clone());
         }
         Ok(())
     }
@@ -109,6 +113,7 @@ impl Rebuilder {
                 none.insert(libraries)
             }
         };
+        undeclared::add(suite.file.sides[1].as_deref().into_iter(), &[], libraries.path())?;
         let path = libraries.path().join(self.sources.running.file());
         fs::write(&path, content).map_err(failed())?;
         junit::run(&self.compiler, &path, suite, names, deadline)
@@ -138,15 +143,20 @@ impl Rebuilder {
         let rebuild =
             |compiler: &Compiler| compiler.rebuild((joined.as_ref().unwrap_or(old), &path), &trees, changes);
         let mut new = rebuild(&self.compiler);
-        let others = self.beside.take_if(|_| has_no_twin(&new)).map_or_default(|read| read());
-        if !others.is_empty() {
+        if has_no_twin(&new) {
+            let (libraries, before) = (self.libraries.path(), files(self.libraries.path()));
             // These names sort last, so the libraries of the POM come first.
+            let others = self.beside.take().map_or_default(|read| read());
             for (at, content) in
                 others.iter().enumerate().filter(|(_, own)| Some(*own) != self.running.as_ref())
             {
-                write(&self.libraries.path().join(format!("~{at}.jar")), content).map_err(failed())?;
+                write(&libraries.join(format!("~{at}.jar")), content).map_err(failed())?;
             }
-            new = rebuild(&self.compiler);
+            let texts = changes.values().filter_map(|[old, _]| old.as_deref());
+            undeclared::add(texts, &std::mem::take(&mut self.unfetched), libraries)?;
+            if files(libraries) != before {
+                new = rebuild(&self.compiler);
+            }
         }
         let mut version = self.compiler.version();
         // Some code comes out as it was published only with the compiler that its makers have used.
@@ -191,4 +201,31 @@ pub fn diff(changes: &Changes) -> Result<Vec<u8>, BuildError> {
         diff.extend(patch::between(&file.to_string_lossy(), &paths)?);
     }
     Ok(diff)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::changes::read;
+
+    /// Whether a jar can be built with another text in the place of one. It is not compressed.
+    fn is_built_with_edit(name: &str, file: &str, text: &str) -> bool {
+        const EDITED: &str = "a text of the fix";
+        let mut rebuilder = Rebuilder::new(Coordinates::parse(name).unwrap(), None).unwrap();
+        let old = read(&rebuilder.sources.tree(None).unwrap(), file.as_ref()).unwrap();
+        let new = str::from_utf8(&old).unwrap().replace(&format!("{text:?}"), &format!("{EDITED:?}"));
+        let changes = [(file.into(), [Some(old), Some(new.into_bytes().into())])].into();
+        String::from_utf8_lossy(&rebuilder.build(&changes, &[]).unwrap().new).contains(EDITED)
+    }
+
+    #[test]
+    fn an_enum_of_a_compiler_before_java_15_can_change() {
+        assert!(is_built_with_edit("org.slf4j:slf4j-api:1.7.30", "org/slf4j/event/Level.java", "TRACE"));
+    }
+
+    #[test]
+    fn a_file_compiles_although_the_pom_lacks_its_library() {
+        let file = "org/springframework/http/server/reactive/WriteResultPublisher.java";
+        assert!(is_built_with_edit("org.springframework:spring-web:6.2.0", file, "No subscriber"));
+    }
 }
