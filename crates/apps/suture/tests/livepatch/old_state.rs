@@ -100,6 +100,11 @@ fn a_struct_that_a_future_makes_from_other_arguments_stays_in_live_objects() {
 }
 
 #[test]
+fn the_statics_of_a_logging_macro_are_no_old_state() {
+    lists_the_stale(&Pair::build_rust("rust/log_statics.rs", "-O -C codegen-units=1"), 1);
+}
+
+#[test]
 fn the_arguments_of_functions_without_a_signature_are_compared() {
     lists_the_stale(&Pair::build_rust("rust/library_calls.rs", "-O -C codegen-units=1"), 3);
 }

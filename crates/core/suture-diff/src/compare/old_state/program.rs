@@ -195,9 +195,11 @@ impl<'a, 'd> Program<'a, 'd> {
         self.side.entities.get(id as usize).is_some_and(|entity| entity.kind == EntityKind::Function)
     }
 
+    /// The statics of a logging macro hold no state of the program.
     pub(super) fn is_variable(&self, id: EntityId) -> bool {
-        let entity = self.side.entities.get(id as usize);
-        entity.is_none_or(|entity| entity.kind == EntityKind::Object && entity.writable && !entity.imported)
+        self.side.entities.get(id as usize).is_none_or(|own| {
+            own.kind == EntityKind::Object && own.writable && !own.imported && !own.name.contains("CALLSITE")
+        })
     }
 
     /// The variables that a function or its callees use.
