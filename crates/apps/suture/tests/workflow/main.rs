@@ -18,11 +18,12 @@ fn run(name: &str) {
 }
 
 macro_rules! scenarios {
-    ($($name:ident)*) => {
+    ($($(#[$attribute:meta])? $name:ident)*) => {
         const REGISTERED: &[&str] = &[$(stringify!($name)),*];
 
         mod throwaway_machine {
             $(#[test]
+            $(#[$attribute])?
             fn $name() {
                 super::run(stringify!($name));
             })*
@@ -65,6 +66,8 @@ scenarios! {
     fix_jar_by_words
     fix_jar_later_tests
     fix_jar_links
+    #[should_panic(expected = "a known miss")]
+    fix_jar_misled
     fix_jar_not_loaded
     fix_jar_of_archive
     fix_jar_one_by_one
