@@ -358,32 +358,19 @@ pub(super) fn located(changes: Changes, trees: &[&Path]) -> Result<Changes, Port
 fn is_idle(path: &Path, sides: &[Content; 2]) -> bool {
     let texts = sides.each_ref().map(|side| side.as_deref().unwrap_or_default());
     if path.ends_with("pom.xml") {
-        let is_same = |(old, new): (&String, &String)| old == new || is_release_of(old, new);
-        return matches!(texts.map(requirements), [Some(old), Some(new)] if old.len() == new.len() && old.iter().zip(&new).all(is_same));
+        return matches!(texts.map(requirements), [Some(old), Some(new)] if old == new);
     }
     is_test(path) || !is_code(path) && is_stamp_or_document(&path.to_string_lossy(), texts)
 }
 
-/// Before a release, its snapshot of a parent or a library gives way to a published version, which is no later.
-fn is_release_of(old: &str, new: &str) -> bool {
-    let numbers = |value: &str| {
-        value.strip_prefix("version=")?.split('.').map(|part| part.parse().ok()).collect::<Option<Vec<u64>>>()
-    };
-    old.strip_suffix("-SNAPSHOT").and_then(numbers).zip(numbers(new)).is_some_and(|(old, new)| new <= old)
-}
-
-/// The values in a POM, apart from its own version, its plugins and the libraries of its tests. The release's classes show what those do to a jar.
+/// The values in a POM, apart from its plugins and the libraries of its tests. The release's classes show what those do to a jar.
 fn requirements(pom: &[u8]) -> Option<Vec<String>> {
     let is_for_tests = |node: Node<'_, '_>| {
         node.children()
             .any(|own| own.has_tag_name("scope") && own.text().is_some_and(|text| text.trim() == "test"))
     };
     let is_aside = |node: Node<'_, '_>| {
-        let is_stamp =
-            node.has_tag_name("version") && node.parent().is_some_and(|own| own.has_tag_name("project"));
-        ["build", "reporting", "scm"].iter().any(|name| node.has_tag_name(*name))
-            || is_stamp
-            || is_for_tests(node)
+        node.has_tag_name("build") || node.has_tag_name("reporting") || is_for_tests(node)
     };
     let text = String::from_utf8_lossy(pom);
     let document = Document::parse(&text).ok()?;
@@ -446,16 +433,5 @@ mod tests {
             !is_idle_with(&library("")) && !is_idle_with("<properties><a.version>2</a.version></properties>")
         );
         assert!(!is_idle_with("<broken"));
-        let is_idle_with = |parents: [&str; 2]| {
-            let pom = |own| {
-                format!(
-                    "<project><parent><version>{own}</version></parent><version>{own}</version></project>"
-                )
-            };
-            is_idle("pom.xml".as_ref(), &parents.map(|own| Some(pom(own).as_bytes().into())))
-        };
-        let changes =
-            [["2.5-SNAPSHOT", "2.4"], ["2.5-SNAPSHOT", "2.10"], ["2.4", "2.5-SNAPSHOT"], ["2.4", "2.5"]];
-        assert_eq!(changes.map(is_idle_with), [true, false, false, false]);
     }
 }

@@ -237,7 +237,10 @@ fn new_variables<'d>(
         .collect()
 }
 
-/// Whether a compiler has made the variable. It then holds no state of the program.
+/// Whether a compiler or a logging macro has made the variable. It then holds no state of the program.
 fn is_generated(name: &str) -> bool {
-    names::is_guard(name) || names::is_of_class(name) || name.starts_with("DW.ref.")
+    names::is_guard(name)
+        || names::is_of_class(name)
+        || name.starts_with("DW.ref.")
+        || name.contains("CALLSITE")
 }

@@ -103,18 +103,25 @@ impl Finder {
         Ok(self.releases[&key].clone())
     }
 
-    /// A release that changes only stamps and documents, and raises no library, has its fix from the one before.
+    /// A release that changes only stamps and documents, and raises no library, may repeat the one with the fix.
+    /// Its fix may also be outside the jar, so the release before counts only if that has brought a linked commit.
     fn with_first_release(
         &mut self,
         mut location: FixLocation,
         sources: &mut Sources,
         on_step: &mut dyn FnMut(&str),
     ) -> Result<FixLocation, BuildError> {
-        while let (Some(release), None) = (&location.release, &location.recipe)
+        if let (Some(release), None) = (&location.release, &location.recipe)
+            && location.also_in.is_empty()
             && let (Ok(_), Some(Take { releases: Some(Releases { from, .. }), files, .. })) =
                 self.whole(release, &location, sources, on_step)?
             && files.is_empty()
             && from != sources.running.version()
+            && let Ok(Some(before)) = tolerated(sources.previous(&from))?
+            && location
+                .commits
+                .iter()
+                .any(|link| self.git.is_in(link, &from) && !self.git.is_in(link, &before))
         {
             location.release = Some(from);
         }

@@ -100,8 +100,13 @@ fn java<'c>(file: &Path, sides: [&'c Content; 3]) -> Option<[&'c str; 3]> {
 /// Whether the first file of Java has the change from the second to the third, perhaps with more statements among the new ones.
 pub(crate) fn contains(file: &Path, sides: [&Content; 3]) -> Result<bool, BuildError> {
     let Some(texts) = java(file, sides) else { return Ok(false) };
-    let code = |text| Vec::from_iter(statements(text).into_iter().filter(|own| !is_import(own)));
-    let [ours, old, new] = texts.map(|text| lines(&code(text)).into_bytes());
+    let sides: [(Vec<_>, Vec<_>); 3] = texts.map(|text| statements(text).into_iter().partition(is_import));
+    let imports = |side: usize, one: &Statement<'_>| sides[side].0.iter().any(|own| own.code == one.code);
+    // A fix may import another class of the same name.
+    if !sides[2].0.iter().all(|own| imports(0, own) || imports(1, own)) {
+        return Ok(false);
+    }
+    let [ours, old, new] = sides.each_ref().map(|(_, code)| lines(code).into_bytes());
     let (own, later) = (patch::hunks([&old, &new])?, patch::hunks([&new, &ours])?);
     let is_altered = |[_, added]: &[Range<usize>; 2]| {
         later.iter().any(|[removed, _]| removed.start.max(added.start) < removed.end.min(added.end))
@@ -186,8 +191,10 @@ mod tests {
             let sides = [ours, "a(); weak(); b(); c();", "import p.X; a(); x(); y(); b(); c();"];
             contains("A.java".as_ref(), sides.map(|text| Some(text.as_bytes().into())).each_ref()).unwrap()
         };
-        assert!(has("a(); /* Why. */ x(); more(); y(); b(); other();"));
-        for ours in ["a(); x(); b(); c();", "a(); x(); y(); weak(); b(); c();", "a(); y(); b(); c(); x();"] {
+        assert!(has("import p.Y; import p.X; a(); /* Why. */ x(); more(); y(); b(); other();"));
+        assert!(!has("import q.X; a(); x(); y(); b(); c();"));
+        for code in ["a(); x(); b(); c();", "a(); x(); y(); weak(); b(); c();", "a(); y(); b(); c(); x();"] {
+            let ours = &format!("import p.X; {code}");
             assert!(!has(ours), "{ours}");
         }
     }

@@ -137,7 +137,11 @@ class Rule { public String toString() { Range range = new Range(); return "" + r
 #[test]
 fn a_class_that_needs_the_old_form_of_another_is_fixed_on_load_too() {
     let pair = jars(&format!("{MAIN}{USERS}"), 8);
-    assert_eq!(pair.try_diff(&["--on-load"]).exit, Some(0));
+    let made = pair.try_diff(&["--on-load"]);
+    assert!(
+        made.json["notes"].to_string().contains("app.Rule gets its fixed form when it loads"),
+        "{made:?}"
+    );
     let mut target = start(INSTALLED, &pair.old, &[]);
     assert_eq!(target.ask("User"), "old");
     refused(&pair, &["apply"], &target, "unresolved-symbol", "app.User is loaded");

@@ -195,10 +195,13 @@ impl<'a, 'd> Program<'a, 'd> {
         self.side.entities.get(id as usize).is_some_and(|entity| entity.kind == EntityKind::Function)
     }
 
-    /// The statics of a logging macro hold no state of the program.
+    /// The static that `tracing` has for each event holds no state of the program.
     pub(super) fn is_variable(&self, id: EntityId) -> bool {
         self.side.entities.get(id as usize).is_none_or(|own| {
-            own.kind == EntityKind::Object && own.writable && !own.imported && !own.name.contains("CALLSITE")
+            own.kind == EntityKind::Object
+                && own.writable
+                && !own.imported
+                && !own.name.contains("__CALLSITE")
         })
     }
 
