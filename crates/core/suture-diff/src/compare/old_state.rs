@@ -239,8 +239,6 @@ fn new_variables<'d>(
 
 /// Whether a compiler or a logging macro has made the variable. It then holds no state of the program.
 fn is_generated(name: &str) -> bool {
-    names::is_guard(name)
-        || names::is_of_class(name)
-        || name.starts_with("DW.ref.")
-        || name.contains("CALLSITE")
+    let is_of_compiler = names::is_guard(name) || names::is_of_class(name) || name.starts_with("DW.ref.");
+    is_of_compiler || name.contains("CALLSITE")
 }

@@ -197,12 +197,8 @@ impl<'a, 'd> Program<'a, 'd> {
 
     /// The static that `tracing` has for each event holds no state of the program.
     pub(super) fn is_variable(&self, id: EntityId) -> bool {
-        self.side.entities.get(id as usize).is_none_or(|own| {
-            own.kind == EntityKind::Object
-                && own.writable
-                && !own.imported
-                && !own.name.contains("__CALLSITE")
-        })
+        let Some(own) = self.side.entities.get(id as usize) else { return true };
+        own.kind == EntityKind::Object && own.writable && !own.imported && !own.name.contains("__CALLSITE")
     }
 
     /// The variables that a function or its callees use.
