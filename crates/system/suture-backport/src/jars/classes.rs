@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use suture_advisory::incoming::words::is_class_name;
+use suture_advisory::recipe::is_inner_path;
 use suture_builder::changes::Changes;
 use suture_builder::maven::sources::Sources;
 use suture_classes::graft::changed_sources;
@@ -102,7 +103,11 @@ fn of_releases(versions: [Option<&String>; 2], reference: &Reference, sources: &
     let (old, new) = (old?, new?);
     let [old, new] = [&old, &new].map(|jar| Jar::open(jar.as_slice(), jar.len() as u64).ok());
     let (old, new, mut all) = (old?, new?, Names::new());
-    for file in changed_sources([&old, &new]).into_iter().filter(|file| !is_message(file.as_ref())) {
+    let is_idle = |file: &str| {
+        is_message(file.as_ref())
+            || is_inner_path(file) && reference.is_stamp(file, sources.running.version())
+    };
+    for file in changed_sources([&old, &new]).into_iter().filter(|file| !is_idle(file)) {
         let is_new = old.summary(&format!("{}.class", file.strip_suffix(".java")?)).is_none();
         if !is_new || !reference.running.classes_of(&file).is_empty() {
             all.extend(of_file(&file, reference));

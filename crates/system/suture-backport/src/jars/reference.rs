@@ -14,6 +14,7 @@ use crate::judge::Doubt;
 use crate::text::statements::with_imports;
 use suture_builder::BuildError;
 use suture_builder::changes::{Changes, Upstream as _, differing, read};
+use suture_builder::maven::is_stamp_or_document;
 use suture_builder::maven::sources::Sources;
 
 /// The methods of each release, and of the running version.
@@ -71,6 +72,12 @@ impl Reference {
             changed,
             required: Ids::new(),
         })
+    }
+
+    /// Whether a source file has changed since the `running` version, but only in the version that it states.
+    pub(super) fn is_stamp(&self, file: &str, running: &str) -> bool {
+        let changes = differing(&self.trees, [PathBuf::from(file)]);
+        changes.iter().any(|(path, sides)| is_stamp_or_document(path, sides, [running, &self.release]))
     }
 
     /// The source files in which the fixing release changes methods.

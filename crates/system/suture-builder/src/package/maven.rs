@@ -17,6 +17,7 @@ use suture_fleet_api::software::Component;
 
 use super::jars::Jars;
 use super::{tool, watched};
+use crate::changes::Content;
 use crate::error::{BuildError, PackageError};
 use crate::interrupt::Watch;
 use crate::patch;
@@ -212,6 +213,15 @@ pub fn published_jars(names: &BTreeMap<String, String>) -> Vec<Vec<u8>> {
         (found == **build).then_some(content)
     };
     wanted.iter().zip(copy_each(&lists, &[], place.path()).unwrap_or_default()).filter_map(read).collect()
+}
+
+/// Whether a file of a sources jar is a document, or differs between two releases only in that it states their versions.
+pub fn is_stamp_or_document(path: &Path, sides: &[Content; 2], [from, to]: [&str; 2]) -> bool {
+    let [old, new] =
+        sides.each_ref().map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()));
+    let path = path.to_string_lossy();
+    path.contains("Version") && old.replace(from, to) == new
+        || suture_classes::is_stamp_or_document(&path, [old.as_bytes(), new.as_bytes()])
 }
 
 /// Adds the repository of the artifact that a message names, if it is known. That artifact may be a dependency.

@@ -5,7 +5,8 @@
 # Usage: release VERSION SCRIPT_METHOD LIMIT [ANSWER_PARENT]   No patch can remove a public method.
 release() {
   echo "public class Script { static final int LIMIT = $3; public static void $2() {} }" > Script.java
-  MORE=Script.java maven_release "$1" << END
+  echo "class Version { static String get() { return \"$1\"; } }" > Version.java
+  MORE='Script.java Version.java' maven_release "$1" << END
 public class Answer extends ${4:-Object} {
   public static String text() {
     return new java.io.File("$WORK/load").exists() ? Script.class.getName() : "limit " + Script.LIMIT;
@@ -30,6 +31,9 @@ release 1.0.3 check 2 Error
 commit Script.java < Script.java
 git -C upstream tag 1.0.3
 linked_advisory CVE-2099-0004 Maven org.example:answer 0 1.0.3
+# This release changes only a class that states its version, and that never loads.
+release 1.0.4 check 2 Error
+advisory CVE-2099-0005 Maven org.example:answer 0 1.0.4
 java_jar idle 1.0.0 Idle <<< 'public class Idle {}'
 advisory CVE-2099-0001 Maven org.example:answer 0 1.0.1
 advisory CVE-2099-0002 Maven org.example:answer 0 1.0.2
@@ -43,11 +47,11 @@ answers 'limit 1'
 exits 3 suture fix "$PID" --advisories "$ADVISORIES" --dry-run --json
 not_loaded 3
 exits 3 suture fix "$PID" --advisories "$ADVISORIES" --yes --json
-states open open open open
+states open open open open open
 not_loaded 1 3
 json '.verdicts[0].id == "CVE-2099-0002"'
 exits 3 suture fix "$PID" --advisories "$ADVISORIES" --dry-run
-prints '2 open, 2 open but not loaded'
+prints '3 open, 2 open but not loaded'
 eventually agent 0
 omits alarm
 

@@ -391,13 +391,7 @@ impl Upstream for Sources {
     fn between(&mut self, Releases { from, to, .. }: &Releases) -> Result<Changes, BuildError> {
         let trees = [self.tree(Some(from))?, self.tree(Some(to))?];
         let mut changes = differing(&trees, &files(&trees[0]) | &files(&trees[1]));
-        changes.retain(|path, sides| {
-            let [old, new] =
-                sides.each_ref().map(|side| String::from_utf8_lossy(side.as_deref().unwrap_or_default()));
-            let path = path.to_string_lossy();
-            !(path.contains("Version") && old.replace(from, to) == new
-                || suture_classes::is_stamp_or_document(&path, [old.as_bytes(), new.as_bytes()]))
-        });
+        changes.retain(|path, sides| !super::is_stamp_or_document(path, sides, [from, to]));
         Ok(changes)
     }
 }
